@@ -7,7 +7,7 @@ import type { EventStore, GroupCheckpoint, Sequencer } from '../../src/eventstor
 import { silentLogger } from '../../src/kernel/index.js'
 import { nodesOf } from './memory/memory-nodes.js'
 
-t.test('a checkpoint that is written before the configuration arrives records the joining', async t => {
+t.test('a checkpoint written before the configuration arrives records that the node is joining', async t => {
   let participant: CheckpointParticipant | undefined
   let written: GroupCheckpoint | undefined
   let applied: GroupPosition = { index: 0, term: 0 }
@@ -44,19 +44,23 @@ t.test('a checkpoint that is written before the configuration arrives records th
   const { position, payload } = participant!.cut() ?? written!
   const again = new AdminGroup(options)
   await again.open({ position, payload }, undefined)
-  t.same(removed, [], 'the group is not removed: the node would return under the same id with an empty log')
+  t.same(
+    removed,
+    [],
+    'the group is kept, because otherwise the node would return under the same id with an empty log'
+  )
   t.match(again.membershipState, { kind: 'joining', member: 7 })
 })
 
 t.test(
-  'a founder that crashes after a checkpoint, and before it is initialised, starts again and again',
+  'a bootstrapping node that crashes between a checkpoint and initialisation can restart repeatedly',
   async t => {
     const nodes = nodesOf(t)
     const { cluster, eventStore } = await nodes.start('a')
     await cluster.admin.bootstrap()
     await eventStore.checkpointer.run()
     await nodes.restart('a')
-    // The start has removed the log. This waits until that is durable.
+    // Startup has removed the log. Wait until the removal is durable.
     await nodes.node('a').journal.recreateGroup(0)
     const { administration } = await nodes.restart('a')
     await administration.initialise(['default'])

@@ -3,7 +3,7 @@ import { autocluster } from '../../src/cluster/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { until } from './memory/memory-nodes.js'
 
-t.test('the first node forms its cluster as soon as its disk has free space', async t => {
+t.test('the first node bootstraps its cluster as soon as its disk has free space', async t => {
   const clock = new ManualClock()
   const own = { host: 'a', port: 8224 }
   const reasons: (string | undefined)[] = []
@@ -30,7 +30,7 @@ t.test('the first node forms its cluster as soon as its disk has free space', as
   })
   const passing = setInterval(() => clock.advance(1000), 1)
   t.teardown(() => clearInterval(passing))
-  await Promise.race([formed, until('health says why there is no cluster', () => reasons.length > 0)])
+  await Promise.race([formed, until('the reason for waiting is reported', () => reasons.length > 0)])
   isFull = false
   await formed
   t.same([reasons[0], reasons.at(-1)], ['the disk is full', undefined])

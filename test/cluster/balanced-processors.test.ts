@@ -2,7 +2,7 @@ import t from 'tap'
 import { balanceProcessor, createContext } from '../../src/cluster/metadata/context-changes.js'
 import { EMPTY_STATE } from '../../src/cluster/metadata/records.js'
 
-t.test('a context keeps its newest thousand balanced processors', async t => {
+t.test('a context remembers only its 1,000 most recent auto-balanced event processors', async t => {
   let state = createContext(
     { ...EMPTY_STATE, initialised: true },
     { kind: 'createContext', name: 'a', replicationGroup: 'a', metaData: {} }

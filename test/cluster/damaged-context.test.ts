@@ -4,28 +4,31 @@ import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
 
 const REQUESTS = 3
 
-t.test('a node refuses a damaged context, keeps its log, and still carries out later changes', async t => {
-  const nodes = nodesOf(t)
-  const [a, b] = await nodes.form('a', 'b', 'c')
-  await a!.administration.createContext({ context: 'orders' })
-  await nodes.settled()
-  const token = await nodes.append('orders')
-  await until('b has the event', () => b!.eventStore.get('orders').lastToken() === token)
-  const { group } = a!.cluster.admin.metadata.find('orders')!
-  await checkpointed(b!, group)
-  const lastIndex = b!.journal.lastIndex(group)
-  const disk = nodes.crash('b')
-  // Unlike a corrupt file, an empty directory is not repaired.
-  for (const path of disk.fs.paths.filter(path => path.startsWith('/events/orders/')))
-    await disk.fs.remove(path)
-  const again = await nodes.start('b', disk)
-  await a!.administration.createContext({ context: 'later' })
-  await until('b has carried out a later change', () => again.eventStore.has('later'))
-  t.same([...again.eventStore.corruptContexts.keys()], ['orders'])
-  t.ok(again.journal.lastIndex(group) >= lastIndex, 'its log is kept')
-})
+t.test(
+  'a node does not open a corrupt context, but keeps its log and still applies later changes',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, b] = await nodes.form('a', 'b', 'c')
+    await a!.administration.createContext({ context: 'orders' })
+    await nodes.settled()
+    const token = await nodes.append('orders')
+    await until('b has the event', () => b!.eventStore.get('orders').lastToken() === token)
+    const { group } = a!.cluster.admin.metadata.find('orders')!
+    await checkpointed(b!, group)
+    const lastIndex = b!.journal.lastIndex(group)
+    const disk = nodes.crash('b')
+    // Empty the directory, because a corrupt file would simply be repaired.
+    for (const path of disk.fs.paths.filter(path => path.startsWith('/events/orders/')))
+      await disk.fs.remove(path)
+    const again = await nodes.start('b', disk)
+    await a!.administration.createContext({ context: 'later' })
+    await until('b has applied a later change', () => again.eventStore.has('later'))
+    t.same([...again.eventStore.corruptContexts.keys()], ['orders'])
+    t.ok(again.journal.lastIndex(group) >= lastIndex, 'the log of the context is kept')
+  }
+)
 
-t.test('a node that has lost the events of a context does not elect a node that is behind', async t => {
+t.test('a node that has lost the events of a context does not vote for a lagging node', async t => {
   const nodes = nodesOf(t)
   const [a, b, c] = await nodes.form('a', 'b', 'c')
   await a!.administration.createContext({ context: 'orders' })
@@ -53,10 +56,10 @@ t.test('a node that has lost the events of a context does not elect a node that 
       .flatMap(({ messages }) => messages)
       .filter(({ group: other, message }) => other === group && message.type === MessageType.preVote)
   await until(
-    'c has a leader, or has asked b for its vote several times',
+    "c has a leader, or has requested b's vote several times",
     () => !!leader() || requests().length >= REQUESTS
   )
-  t.equal(leader(), undefined, 'c must not lead: it lacks a confirmed event')
+  t.equal(leader(), undefined, 'c must not become leader, because it lacks an acknowledged event')
   await nodes.start('a', ofA)
   await until('c has the second event', () => behind.eventStore.get('orders').lastToken() === second)
 })

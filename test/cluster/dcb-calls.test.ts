@@ -17,7 +17,7 @@ const NOT_MET = {
 const reserve = (id: string) =>
   appendRequest([{ id, name: 'Reserved', tags: ['seat=1'] }], { from: 0, criteria: [{ tags: ['seat=1'] }] })
 
-/** Three nodes with a DCB context, and the port of one that does not lead it. */
+/** Forms a three-node cluster with a DCB context, and returns the DCB port of a follower along with the nodes. */
 async function cluster(t: Test) {
   const nodes = nodesOf(t)
   const all = [await nodes.start('a'), await nodes.start('b'), await nodes.start('c')]
@@ -44,8 +44,8 @@ for (const [when, isConditional] of [
 ] as const) {
   const claim = isConditional
     ? 'a conditional append is stored once'
-    : 'an append without a condition is not repeated'
-  t.test(`${claim} when the leader dies ${when} it commits`, async t => {
+    : 'an unconditional append is not retried'
+  t.test(`${claim} when the leader crashes ${when} committing it`, async t => {
     const { nodes, leader, follower, port } = await cluster(t)
     const store = leader.eventStore.get('default')
     const propose = store.propose.bind(store)
@@ -65,11 +65,13 @@ for (const [when, isConditional] of [
       await t.rejects(port.call('/Append', appendRequest([{ id: 'mine', name: 'A', tags: [] }])), {
         code: 'AXONIQ-10003'
       })
-    await becomes('the event is there once', () => source(follower.eventStore.get('default'), ALL), ['mine'])
+    await becomes('the event is stored exactly once', () => source(follower.eventStore.get('default'), ALL), [
+      'mine'
+    ])
   })
 }
 
-t.test('a follower gives the same answers as the leader, also when its own copy falls behind', async t => {
+t.test('a follower responds like the leader, even when its own replica falls behind', async t => {
   const { nodes, follower, port } = await cluster(t)
   const stream = port.open('/Stream', sourceRequest(ALL))
   await port.call('/Append', reserve('first'))
@@ -78,7 +80,7 @@ t.test('a follower gives the same answers as the leader, also when its own copy 
   follower.disk.fs.spaceBytes = 0
   await port.call('/RemoveTags', tagsRequest(0, ['seat=1']))
   await port.call('/Append', reserve('second'))
-  await until('the stream fails, so that its client opens it again', () => stream.outcome === 'AXONIQ-1400')
+  await until('the stream fails, so that its client reopens it', () => stream.outcome === 'AXONIQ-1400')
   const again = port.open('/Stream', sourceRequest(ALL))
   await until('another node streams both events', () => again.messages.length === 2)
   again.cancel()
@@ -87,7 +89,7 @@ t.test('a follower gives the same answers as the leader, also when its own copy 
   t.same(nodes.fatals, [])
 })
 
-t.test('no DCB context is created while a node runs a version without them', async t => {
+t.test('a DCB context cannot be created while any node runs a version without DCB support', async t => {
   const nodes = nodesOf(t)
   nodes.schemas.set('a', 1)
   const [, b] = await nodes.form('a', 'b')

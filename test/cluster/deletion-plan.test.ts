@@ -10,17 +10,17 @@ const at = (ms: number) => ({ minMs: ms, maxMs: ms + 2 })
 const readings = (...offsets: (number | undefined)[]) =>
   offsets.map((ms, i) => ({ node: `n${i + 1}`, offset: ms === undefined ? undefined : at(ms) }))
 
-t.test('the agreed time spans the clocks of a majority', async t => {
+t.test('the agreed time range covers the clocks of a majority', async t => {
   const cases: [string, (number | undefined)[], [number, number] | undefined][] = [
-    ['a lone node', [5], [5, 7]],
+    ['a single node', [5], [5, 7]],
     ['two that agree', [0, 30_000], [0, 30_002]],
     ['two, one ahead', [DAY, 0], undefined],
-    ['two, one silent', [0, undefined], undefined],
+    ['two, one unreachable', [0, undefined], undefined],
     ['three, one ahead', [DAY, 10, 0], [0, 12]],
     ['three, one behind', [10, -DAY, 0], [0, 12]],
     ['three, one slightly wrong', [-30_000, 10, 0], [0, 12]],
-    ['three, one silent', [0, undefined, 10], [0, 12]],
-    ['three, one silent and one wrong', [0, undefined, DAY], undefined],
+    ['three, one unreachable', [0, undefined, 10], [0, 12]],
+    ['three, one unreachable and one wrong', [0, undefined, DAY], undefined],
     ['three that all differ', [0, 61_000, 122_000], undefined],
     ['four, split evenly', [0, 0, DAY, DAY], undefined],
     ['five, two wrong', [DAY, DAY, 0, 1, 2], [0, 4]]
@@ -29,67 +29,78 @@ t.test('the agreed time spans the clocks of a majority', async t => {
     t.same(agreedOffset(readings(...offsets)), expected && { minMs: expected[0], maxMs: expected[1] }, name)
 })
 
-t.test('jumps and wrong clocks are recognised', async t => {
+t.test('clock jumps and wrong clocks are detected', async t => {
   t.same(
     [0, 900, -900, 1100, -1100].map(ms => hasJumped(at(0), at(ms))),
     [false, false, false, true, true]
   )
-  t.notOk(hasJumped({ minMs: 0, maxMs: 40_000 }, at(39_000)), 'another majority')
+  t.notOk(hasJumped({ minMs: 0, maxMs: 40_000 }, at(39_000)), 'a different majority is not a jump')
   t.equal(
     describeClocks(readings(0, 365 * DAY, -3 * HOUR, 90_000 + 10, undefined), at(0)),
     'n2 is 365 days ahead, n3 is 3 hours behind, n4 is 2 min ahead and n5 is unreachable'
   )
 })
 
-t.test('the plan seals, marks and deletes only by a steady, agreed time', async t => {
-  const time = { earliestMs: NOW, latestMs: NOW + 10, steadyMs: HOUR, hasJumped: false }
-  const mark = (token: number, ageMs: number) => ({ token, atMs: NOW - ageMs })
-  const expired: DeletionFacts = {
-    retentionMs: 40 * DAY,
-    policyAgeMs: HOUR,
-    time,
-    hasMarked: false,
-    nextToken: 25,
-    activeSegment: 20,
-    markedBefore: 20,
-    lastSeal: mark(20, 9 * DAY),
-    oldestMark: mark(10, 40 * DAY)
+t.test(
+  'the plan seals, records watermarks and deletes only when the clocks are stable and agree',
+  async t => {
+    const time = { earliestMs: NOW, latestMs: NOW + 10, steadyMs: HOUR, hasJumped: false }
+    const mark = (token: number, ageMs: number) => ({ token, atMs: NOW - ageMs })
+    const expired: DeletionFacts = {
+      retentionMs: 40 * DAY,
+      policyAgeMs: HOUR,
+      time,
+      hasMarked: false,
+      nextToken: 25,
+      activeSegment: 20,
+      markedBefore: 20,
+      lastSeal: mark(20, 9 * DAY),
+      oldestMark: mark(10, 40 * DAY)
+    }
+    const [wait, seal, deletes] = [{ kind: 'wait' }, { kind: 'seal' }, { kind: 'delete', before: 10 }]
+    const suspend = (reason: RegExp) => ({ kind: 'suspend', reason })
+    const never = Number.POSITIVE_INFINITY
+    const cases: [string, Partial<DeletionFacts>, object][] = [
+      ['expired', {}, deletes],
+      ['expired only according to the fastest clock', { oldestMark: mark(10, 40 * DAY - 1) }, wait],
+      ['no watermark', { oldestMark: undefined }, wait],
+      ['a new policy', { policyAgeMs: HOUR - 1 }, wait],
+      ['a recent restart', { time: { ...time, steadyMs: HOUR - 1 }, lastSeal: undefined }, wait],
+      [
+        'a short retention time shortens the wait',
+        { retentionMs: 5000, policyAgeMs: 5000, time: { ...time, steadyMs: 5000 }, nextToken: 20 },
+        deletes
+      ],
+      [
+        'a recent clock jump',
+        { time: { ...time, steadyMs: HOUR - 1, hasJumped: true } },
+        suspend(/has jumped/)
+      ],
+      ['a clock jump long ago', { time: { ...time, hasJumped: true } }, deletes],
+      ['no majority', { time: { disagreement: 'n2 is ahead' } }, suspend(/no majority.*n2 is ahead/)],
+      ['a watermark in the future', { oldestMark: mark(10, -DAY) }, suspend(/1972-09-28.*future/)],
+      ['never sealed', { lastSeal: undefined }, seal],
+      ['sealed a quarter of the retention time ago', { lastSeal: mark(20, 10 * DAY) }, seal],
+      ['sealed in the future', { lastSeal: mark(20, -11 * DAY) }, seal],
+      ['no events since the seal', { lastSeal: mark(20, 30 * DAY), nextToken: 20 }, deletes],
+      [
+        'an empty context',
+        { lastSeal: undefined, oldestMark: undefined, nextToken: 0, activeSegment: 0, markedBefore: 0 },
+        wait
+      ],
+      ['a full segment', { activeSegment: 23 }, { kind: 'mark', token: 23 }],
+      [
+        'at most one watermark per round',
+        { activeSegment: 23, lastSeal: undefined, hasMarked: true },
+        deletes
+      ],
+      [
+        'without a policy, full segments still get a watermark',
+        { retentionMs: never, lastSeal: undefined, activeSegment: 23 },
+        { kind: 'mark', token: 23 }
+      ],
+      ['without a policy, nothing is sealed or deleted', { retentionMs: never, lastSeal: undefined }, wait]
+    ]
+    for (const [name, facts, step] of cases) t.match(planDeletion({ ...expired, ...facts }), step, name)
   }
-  const [wait, seal, deletes] = [{ kind: 'wait' }, { kind: 'seal' }, { kind: 'delete', before: 10 }]
-  const suspend = (reason: RegExp) => ({ kind: 'suspend', reason })
-  const never = Number.POSITIVE_INFINITY
-  const cases: [string, Partial<DeletionFacts>, object][] = [
-    ['expired', {}, deletes],
-    ['expired only by the latest clock', { oldestMark: mark(10, 40 * DAY - 1) }, wait],
-    ['nothing is dated', { oldestMark: undefined }, wait],
-    ['a new policy', { policyAgeMs: HOUR - 1 }, wait],
-    ['a new start', { time: { ...time, steadyMs: HOUR - 1 }, lastSeal: undefined }, wait],
-    [
-      'a short time has a short hold',
-      { retentionMs: 5000, policyAgeMs: 5000, time: { ...time, steadyMs: 5000 }, nextToken: 20 },
-      deletes
-    ],
-    ['a jump', { time: { ...time, steadyMs: HOUR - 1, hasJumped: true } }, suspend(/has jumped/)],
-    ['a jump long ago', { time: { ...time, hasJumped: true } }, deletes],
-    ['no majority', { time: { disagreement: 'n2 is ahead' } }, suspend(/no majority.*n2 is ahead/)],
-    ['a mark in the future', { oldestMark: mark(10, -DAY) }, suspend(/1972-09-28.*future/)],
-    ['never sealed', { lastSeal: undefined }, seal],
-    ['sealed a quarter ago', { lastSeal: mark(20, 10 * DAY) }, seal],
-    ['sealed in the future', { lastSeal: mark(20, -11 * DAY) }, seal],
-    ['no events since the seal', { lastSeal: mark(20, 30 * DAY), nextToken: 20 }, deletes],
-    [
-      'an empty context',
-      { lastSeal: undefined, oldestMark: undefined, nextToken: 0, activeSegment: 0, markedBefore: 0 },
-      wait
-    ],
-    ['a full segment', { activeSegment: 23 }, { kind: 'mark', token: 23 }],
-    ['one mark for each round', { activeSegment: 23, lastSeal: undefined, hasMarked: true }, deletes],
-    [
-      'without a policy, full segments are dated',
-      { retentionMs: never, lastSeal: undefined, activeSegment: 23 },
-      { kind: 'mark', token: 23 }
-    ],
-    ['and nothing else happens', { retentionMs: never, lastSeal: undefined }, wait]
-  ]
-  for (const [name, facts, step] of cases) t.match(planDeletion({ ...expired, ...facts }), step, name)
-})
+)

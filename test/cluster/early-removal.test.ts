@@ -3,7 +3,7 @@ import { join, nodesOf, until } from './memory/memory-nodes.js'
 
 for (const restarts of [false, true])
   t.test(
-    `a node that is removed before it knows the configuration ${restarts ? 'restarts, and ' : ''}can join again`,
+    `a node that is removed before it has received the configuration can ${restarts ? 'restart and ' : ''}rejoin`,
     async t => {
       const nodes = nodesOf(t)
       const [a] = await nodes.form('a')
@@ -16,7 +16,7 @@ for (const restarts of [false, true])
       await a!.administration.removeNode('b')
       await until('a has forgotten b', () => a!.cluster.admin.metadata.nodes.length === 1)
       if (restarts) b = await nodes.start('b', b.disk)
-      t.equal(b.cluster.admin.membershipState?.kind, 'joining', 'nobody has told it')
+      t.equal(b.cluster.admin.membershipState?.kind, 'joining', 'b has not learned of its removal')
 
       await join(b, a!)
       nodes.network.filter = filter

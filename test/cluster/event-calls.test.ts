@@ -61,7 +61,7 @@ class EventPort {
     return outcome === 'OK' ? decodeMessage(TrackingToken, caller.messages[0]!).token : outcome
   }
 
-  /** Resolves with the number of messages, or the error code. */
+  /** Reads an aggregate, and returns the number of messages or the error code. */
   async aggregate(aggregateId: string): Promise<number | string> {
     const request = { aggregateId, initialSequence: 0, allowSnapshots: false, maxSequence: 0, minToken: 0 }
     const caller = this.#open('ListAggregateEvents', encodeMessage(GetAggregateEventsRequest, request))
@@ -96,7 +96,7 @@ class EventPort {
   }
 
   async #outcomeOf(caller: Caller): Promise<string> {
-    await until(`${this.node.name} answers ${caller.path}`, () => caller.outcome !== undefined)
+    await until(`${this.node.name} responds to ${caller.path}`, () => caller.outcome !== undefined)
     return caller.outcome!
   }
 }
@@ -105,7 +105,7 @@ function tokensOf(caller: Caller): number[] {
   return caller.messages.map(message => decodeMessage(EventWithToken, message).token)
 }
 
-t.test('a messages-only node serves the whole event store, also when leaders fail', async t => {
+t.test('a messaging-only node serves the whole event store API, even across a leader failure', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c', 'd')
   await all[0]!.administration.setMember('default', { node: 'd', role: 'MESSAGING_ONLY' })
@@ -129,7 +129,7 @@ t.test('a messages-only node serves the whole event store, also when leaders fai
 })
 
 t.test(
-  'a backup that is left alone serves reads from its own copy, and refuses appends for lack of a leader',
+  'an isolated backup serves reads from its own replica, and rejects appends for lack of a leader',
   async t => {
     const nodes = nodesOf(t)
     const all = await nodes.form('a', 'b')
@@ -146,7 +146,7 @@ t.test(
   }
 )
 
-t.test('clients of a node whose disk is full read from an up-to-date copy on another node', async t => {
+t.test('clients of a node with a full disk read from an up-to-date replica on another node', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = all[0]!.administration.contexts().find(({ context }) => context === 'default')!.leader!
@@ -155,11 +155,11 @@ t.test('clients of a node whose disk is full read from an up-to-date copy on ano
   const [port, leaderPort] = [ports.get(full.name)!, ports.get(leader)!]
   t.equal(await port.append('x', 0), 'OK')
   const tracking = port.track()
-  await until('its own events are streamed', () => tracking.messages.length === 1)
+  await until('the local events are streamed', () => tracking.messages.length === 1)
 
   full.disk.fs.spaceBytes = 0
   for (let i = 1; i < 4; i++) t.equal(await leaderPort.append('x', i), 'OK')
-  await until('the stream ends, so that the client opens it again', () => tracking.outcome === 'OK')
+  await until('the stream ends, so that the client reopens it', () => tracking.outcome === 'OK')
   t.equal(await port.lastToken(), 3)
   t.equal(await port.aggregate('x'), 4)
   const again = port.track()
@@ -167,9 +167,12 @@ t.test('clients of a node whose disk is full read from an up-to-date copy on ano
 
   full.disk.fs.spaceBytes = Number.MAX_SAFE_INTEGER
   const { router: places } = full.cluster
-  await until('it serves its own copy again', () => places.nodeFor('default', 'store') === full.name)
+  await until(
+    'the node reads from its own replica again',
+    () => places.nodeFor('default', 'store') === full.name
+  )
   t.equal(await port.aggregate('x'), 4)
-  t.equal(again.outcome, undefined, 'a stream from another node is not moved back')
+  t.equal(again.outcome, undefined, 'a forwarded stream is not moved back')
   again.cancel()
   t.same(nodes.fatals, [])
 })
@@ -190,17 +193,20 @@ t.test('a node whose replication group has stopped forwards reads and streams to
   stopped.consensus.raftOf(group)!.tick = () => {
     throw new Error('a rule does not hold')
   }
-  await until('the group has stopped there', () => stopped.consensus.status(group)?.role === 'fatal')
+  await until(
+    'the group has stopped on the follower',
+    () => stopped.consensus.status(group)?.role === 'fatal'
+  )
   await t.rejects(
     stopped.consensus.readBarrier(group),
     { code: 'AXONIQ-1100' },
-    'a read may be repeated elsewhere'
+    'the read can be retried on another node'
   )
   t.equal(await port.append('x', 1), 'OK')
-  await until('the stream has ended: no event would come any more', () => tracking.outcome !== undefined)
+  await until('the stream ends, because it would get no more events', () => tracking.outcome !== undefined)
   t.equal(tracking.outcome, 'OK')
   const again = port.track()
-  await until('another node streams', () => again.messages.length === 2)
+  await until('another node serves the stream', () => again.messages.length === 2)
   t.equal(await port.lastToken(), 1)
   t.equal(await port.aggregate('x'), 2)
   for (let i = 0; i < 4; i++) t.equal(await forMessages.aggregate('x'), 2)

@@ -9,7 +9,7 @@ import { linkNodes } from '../support/linked-nodes.js'
 import { nodesOf } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
-t.test('a node without the configuration does not tell the founder that it was removed', async t => {
+t.test('a node without a configuration does not report the bootstrap member as removed', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a')
   await nodes.start('b')
@@ -19,13 +19,16 @@ t.test('a node without the configuration does not tell the founder that it was r
   })
 })
 
-t.test('the founder does not believe release 0.2.0, which says so while it starts', async t => {
-  const believes = (member: number, answer: { isRemoved: boolean; hasConfiguration?: boolean }) => {
-    const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => answer)] })
-    const rpc = new RpcClient(nodes.callsOf('a'), systemClock)
-    return new RemovalChecker(rpc, { status: () => undefined }).isRemoved(ADMIN_GROUP, member, ['b'])
+t.test(
+  'the bootstrap member ignores the false removal report that release 0.2.0 sends during startup',
+  async t => {
+    const believes = (member: number, answer: { isRemoved: boolean; hasConfiguration?: boolean }) => {
+      const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => answer)] })
+      const rpc = new RpcClient(nodes.callsOf('a'), systemClock)
+      return new RemovalChecker(rpc, { status: () => undefined }).isRemoved(ADMIN_GROUP, member, ['b'])
+    }
+    t.notOk(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
+    t.ok(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))
+    t.ok(await believes(BOOTSTRAP_MEMBER_ID + 1, { isRemoved: true }))
   }
-  t.notOk(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
-  t.ok(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))
-  t.ok(await believes(BOOTSTRAP_MEMBER_ID + 1, { isRemoved: true }))
-})
+)

@@ -3,10 +3,10 @@ import { CHANGE_SCHEMA, fieldsNewerThan, newestFeatureVersion } from '../../src/
 import { join, nodesOf, until } from './memory/memory-nodes.js'
 
 const NEXT = newestFeatureVersion(CHANGE_SCHEMA) + 1
-/** A later version, for which one kind of change is new. */
+/** The schema of a hypothetical later version, in which one kind of change is new. */
 const LATER = { ...CHANGE_SCHEMA, deleteContext: { kind: NEXT, name: NEXT } }
 
-t.test('new kinds and fields are found at any depth, but only if a change uses them', async t => {
+t.test('new kinds and fields are detected at any depth, but only if a change uses them', async t => {
   const schema = {
     old: {
       kind: 1,
@@ -26,7 +26,7 @@ t.test('new kinds and fields are found at any depth, but only if a change uses t
   t.same(newer(3, full), [])
 })
 
-t.test('DCB contexts, conversions and the role SECONDARY need version 2', async t => {
+t.test('DCB contexts, conversions and the SECONDARY role require feature version 2', async t => {
   const newer = (change: object) => fieldsNewerThan(1, change, CHANGE_SCHEMA)
   const create = { kind: 'createContext', name: 'orders' }
   t.same(newer({ ...create, roles: [{ node: 'a', role: 'PRIMARY' }] }), [])
@@ -35,35 +35,42 @@ t.test('DCB contexts, conversions and the role SECONDARY need version 2', async 
   t.same(newer({ kind: 'convertContext', name: 'orders' }), ['convertContext'])
 })
 
-t.test('a new kind of change is refused until the last node is updated, also one outside _admin', async t => {
-  const nodes = nodesOf(t)
-  nodes.schemas.set('b', LATER)
-  const [a, b] = await nodes.form('a', 'b')
-  await join(await nodes.start('c'), a!, [])
-  await b!.administration.createContext({ context: 'orders' })
-  await nodes.settled()
-  const remove = () => b!.administration.deleteContext('orders')
-  const update = async (name: string) => {
-    nodes.schemas.set(name, LATER)
-    await nodes.restart(name)
+t.test(
+  'a new kind of change is rejected until all nodes are upgraded, including those outside _admin',
+  async t => {
+    const nodes = nodesOf(t)
+    nodes.schemas.set('b', LATER)
+    const [a, b] = await nodes.form('a', 'b')
+    await join(await nodes.start('c'), a!, [])
+    await b!.administration.createContext({ context: 'orders' })
     await nodes.settled()
+    const remove = () => b!.administration.deleteContext('orders')
+    const update = async (name: string) => {
+      nodes.schemas.set(name, LATER)
+      await nodes.restart(name)
+      await nodes.settled()
+    }
+    const holders = () =>
+      ['a', 'b', 'c'].filter(name => nodes.node(name).cluster.admin.metadata.find('orders'))
+
+    await until('c has reported', () => b!.cluster.reports.reportOf('c') !== undefined)
+    await t.rejects(remove(), {
+      code: 'AXONIQ-2502',
+      message: /support deleteContext: upgrade a and c, then/
+    })
+    await update('a')
+    await t.rejects(remove(), { message: /upgrade c, then/ })
+    await until('all nodes have the context', () => holders().length === 3)
+
+    await update('c')
+    await remove()
+    await until('no node has the context', () => holders().length === 0)
+    t.same(nodes.fatals, [])
   }
-  const holders = () => ['a', 'b', 'c'].filter(name => nodes.node(name).cluster.admin.metadata.find('orders'))
-
-  await until('c has reported', () => b!.cluster.reports.reportOf('c') !== undefined)
-  await t.rejects(remove(), { code: 'AXONIQ-2502', message: /support deleteContext: upgrade a and c, then/ })
-  await update('a')
-  await t.rejects(remove(), { message: /upgrade c, then/ })
-  await until('all nodes have the context', () => holders().length === 3)
-
-  await update('c')
-  await remove()
-  await until('no node has the context', () => holders().length === 0)
-  t.same(nodes.fatals, [])
-})
+)
 
 t.test(
-  'a new cluster uses the newest rules, and refuses an earlier version before it registers it',
+  'a new cluster uses the newest feature version, and rejects an older node before registering it',
   async t => {
     const nodes = nodesOf(t)
     nodes.schemas.set('a', LATER)

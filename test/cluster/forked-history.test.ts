@@ -11,7 +11,7 @@ import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
 import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
-/** `a` is the only primary. `b` is a backup of `default`, and follows `_admin`. */
+/** Forms a cluster in which `a` is the only primary, and `b` is a backup of `default` and follows `_admin`. */
 async function withBackup(nodes: MemoryNodes, role = 'PASSIVE_BACKUP'): Promise<void> {
   const [a] = await nodes.form('a')
   await join(await nodes.start('b'), a!, [])
@@ -33,7 +33,9 @@ async function findingOn(node: MemoryNode, kind: Finding['kind'], context: strin
 }
 
 async function healthy(...nodes: MemoryNode[]): Promise<void> {
-  await until('all is well', () => nodes.every(node => node.administration.health().severity === 'works'))
+  await until('the nodes are healthy', () =>
+    nodes.every(node => node.administration.health().severity === 'works')
+  )
 }
 
 async function acknowledged(leader: MemoryNode): Promise<void> {
@@ -57,42 +59,45 @@ function register({ cluster }: MemoryNode, name: string) {
   })
 }
 
-t.test('all nodes report a fork as critical, the witness keeps its events, and the remedy works', async t => {
-  const nodes = nodesOf(t)
-  await withBackup(nodes)
-  const copy = await coldCopy(nodes, 'a')
-  for (let i = 0; i < 3; i++) await nodes.append()
-  await until('b has the events', () => eventsOn(nodes.node('b')) === 3)
-  await checkpointed(nodes.node('b'), groupOf(nodes.node('b')))
-  const witness = nodes.crash('b')
-  nodes.crash('a')
-  const a = await nodes.start('a', copy)
-  for (let i = 0; i < 8; i++) await nodes.append()
-  await checkpointed(a, groupOf(a))
+t.test(
+  'all nodes report a fork as critical, the forked backup keeps its events, and the remedy works',
+  async t => {
+    const nodes = nodesOf(t)
+    await withBackup(nodes)
+    const copy = await coldCopy(nodes, 'a')
+    for (let i = 0; i < 3; i++) await nodes.append()
+    await until('b has the events', () => eventsOn(nodes.node('b')) === 3)
+    await checkpointed(nodes.node('b'), groupOf(nodes.node('b')))
+    const witness = nodes.crash('b')
+    nodes.crash('a')
+    const a = await nodes.start('a', copy)
+    for (let i = 0; i < 8; i++) await nodes.append()
+    await checkpointed(a, groupOf(a))
 
-  await nodes.start('b', witness)
-  for (const node of [a, nodes.node('b')])
-    t.match(await findingOn(node, 'historyForked', 'default'), {
-      severity: 'broken',
-      title: /has forked between b and a$/,
-      meaning: /In default, b is at log entry \d+ \(term \d+\) and a was at \d+ \(term \d+\)/,
-      remedy:
-        /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a\. To keep the history on b: /
-    })
-  const restarted = await nodes.restart('b')
-  await findingOn(restarted, 'historyForked', 'default')
-  t.equal(eventsOn(restarted), 3)
+    await nodes.start('b', witness)
+    for (const node of [a, nodes.node('b')])
+      t.match(await findingOn(node, 'historyForked', 'default'), {
+        severity: 'broken',
+        title: /has forked between b and a$/,
+        meaning: /In default, b is at log entry \d+ \(term \d+\) and a was at \d+ \(term \d+\)/,
+        remedy:
+          /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a\. To keep the history on b: /
+      })
+    const restarted = await nodes.restart('b')
+    await findingOn(restarted, 'historyForked', 'default')
+    t.equal(eventsOn(restarted), 3)
 
-  nodes.crash('b')
-  const empty = await nodes.start('b')
-  await join(empty, a, [])
-  await until('b has the events of a', () => eventsOn(empty) === 8)
-  await healthy(a, empty)
-})
+    nodes.crash('b')
+    const empty = await nodes.start('b')
+    await join(empty, a, [])
+    await until('b has the events of a', () => eventsOn(empty) === 8)
+    await healthy(a, empty)
+  }
+)
 
 const THREE = ['a', 'b', 'c']
 
-/** `b` and `c` are restored from cold copies, and store 6 events in the term in which `a`, which is down, has 12 others. */
+/** Restores `b` and `c` from cold copies and has them store 6 events. `a`, which stays down, has 12 different events in the same term. */
 async function restoreMajority(nodes: MemoryNodes) {
   await nodes.form(...THREE)
   await virtualTime.sleep(3000)
@@ -110,7 +115,9 @@ async function restoreMajority(nodes: MemoryNodes) {
   return copies
 }
 
-/** Restarts all nodes, and lets only `a` campaign for a while. `hidesHistory`: votes say nothing of the log, as in release 0.3.0. */
+/**
+ * Restarts all nodes, and lets only `a` campaign for a while. With `hidesHistory`, vote messages omit the commit term, as in release 0.3.0.
+ */
 async function returnAsCandidate(nodes: MemoryNodes, { hidesHistory = false } = {}): Promise<void> {
   const { filter } = nodes.network
   const { preVote, preVoteResponse, vote, voteResponse } = MessageType
@@ -127,7 +134,7 @@ async function returnAsCandidate(nodes: MemoryNodes, { hidesHistory = false } = 
   nodes.network.filter = filter
 }
 
-/** `a` has won an election, so `b` and `c` have stopped. */
+/** Lets `a` win an election with its forked history, which makes the replicas on `b` and `c` stop. */
 async function stopMajority(nodes: MemoryNodes) {
   const copies = await restoreMajority(nodes)
   await returnAsCandidate(nodes, { hidesHistory: true })
@@ -143,11 +150,13 @@ async function expectFinding(t: Test, node: MemoryNode, expected: object): Promi
 
 async function expectWorking(t: Test, nodes: MemoryNodes, events: number): Promise<void> {
   t.equal(await nodes.append(), events)
-  await until('all have the events', () => THREE.every(name => eventsOn(nodes.node(name)) === events + 1))
+  await until('all nodes have the events', () =>
+    THREE.every(name => eventsOn(nodes.node(name)) === events + 1)
+  )
   await healthy(...THREE.map(name => nodes.node(name)))
 }
 
-t.test('a returning minority is not elected, although it has compacted the entries that differ', async t => {
+t.test('a returning minority is not elected, even if it has compacted the diverging entries', async t => {
   const nodes = nodesOf(t)
   await restoreMajority(nodes)
   await returnAsCandidate(nodes)
@@ -160,12 +169,12 @@ t.test('a returning minority is not elected, although it has compacted the entri
   if (t.passing()) t.equal(await nodes.append(), 6)
 })
 
-t.test('the status of a stopped majority offers both sides', async t => {
+t.test('the finding for a stopped majority offers a remedy for each side', async t => {
   const expected = {
     title: /^Appends to default are blocked: the history of default has forked between b and a$/,
     meaning: /The history on b and c has a quorum of the primaries; the history on a does not/
   }
-  t.test('the advice keeps the majority', async t => {
+  t.test("the remedy that keeps the majority's history works", async t => {
     const nodes = nodesOf(t)
     await stopMajority(nodes)
     for (const name of THREE)
@@ -180,7 +189,7 @@ t.test('the status of a stopped majority offers both sides', async t => {
     await expectWorking(t, nodes, 6)
   })
 
-  t.test('the advice keeps the minority', async t => {
+  t.test("the remedy that keeps the minority's history works", async t => {
     const nodes = nodesOf(t)
     await stopMajority(nodes)
     await expectFinding(t, nodes.node('c'), {
@@ -196,57 +205,63 @@ t.test('the status of a stopped majority offers both sides', async t => {
   })
 })
 
-t.test('replicas that have stopped for a history that is gone are restarted, never emptied', async t => {
-  const expected = {
-    title: /^Appends to default are blocked/,
-    remedy: /^Restart b and c, and keep their data[^:]*$/
-  }
-  t.test('the other member is down, then empty, then registered', async t => {
-    const nodes = nodesOf(t)
-    await stopMajority(nodes)
-    nodes.crash('a')
-    await expectFinding(t, nodes.node('b'), {
-      remedy: /To keep the history on a: start a, and check the status again$/
+t.test(
+  'if the conflicting history is gone, the remedy is to restart the stopped replicas, never to empty them',
+  async t => {
+    const expected = {
+      title: /^Appends to default are blocked/,
+      remedy: /^Restart b and c, and keep their data[^:]*$/
+    }
+    t.test('the other member is down, then empty, then registered again', async t => {
+      const nodes = nodesOf(t)
+      await stopMajority(nodes)
+      nodes.crash('a')
+      await expectFinding(t, nodes.node('b'), {
+        remedy: /To keep the history on a: start a, and check the status again$/
+      })
+      const a = await nodes.start('a')
+      await expectFinding(t, nodes.node('b'), expected)
+      await join(a, nodes.node('b'))
+      for (const name of THREE) await expectFinding(t, nodes.node(name), expected)
+      for (const name of ['b', 'c']) await nodes.restart(name)
+      await expectWorking(t, nodes, 6)
     })
-    const a = await nodes.start('a')
-    await expectFinding(t, nodes.node('b'), expected)
-    await join(a, nodes.node('b'))
-    for (const name of THREE) await expectFinding(t, nodes.node(name), expected)
-    for (const name of ['b', 'c']) await nodes.restart(name)
-    await expectWorking(t, nodes, 6)
-  })
 
-  t.test('the other member is restored from before the fork', async t => {
+    t.test('the other member is restored from before the fork', async t => {
+      const nodes = nodesOf(t)
+      const copies = await stopMajority(nodes)
+      nodes.crash('a')
+      await nodes.start('a', copies.get('a'))
+      await virtualTime.sleep(5000)
+      t.match(await findingOn(nodes.node('b'), 'historyForked', 'default'), expected)
+      for (const name of ['b', 'c']) await nodes.restart(name)
+      t.equal(await nodes.append(), 6)
+    })
+  }
+)
+
+t.test(
+  'a blocked election is reported once, and only while the other member still has its history',
+  async t => {
     const nodes = nodesOf(t)
-    const copies = await stopMajority(nodes)
+    await restoreMajority(nodes)
+    nodes.crash('c')
+    const b = await nodes.restart('b')
+    await nodes.start('a', nodes.node('a').disk)
+    await virtualTime.sleep(10_000)
+    await expectFinding(t, b, {
+      title: /^Appends to default are blocked/,
+      meaning: /Neither history is known to have a quorum/,
+      remedy: /^Do not delete anything. Start c if possible/
+    })
     nodes.crash('a')
-    await nodes.start('a', copies.get('a'))
+    await nodes.start('a')
     await virtualTime.sleep(5000)
-    t.match(await findingOn(nodes.node('b'), 'historyForked', 'default'), expected)
-    for (const name of ['b', 'c']) await nodes.restart(name)
-    t.equal(await nodes.append(), 6)
-  })
-})
+    t.notOk(b.administration.health().findings.some(({ kind }) => kind === 'historyForked'))
+  }
+)
 
-t.test('a blocked election is reported once, and only while the other member has its history', async t => {
-  const nodes = nodesOf(t)
-  await restoreMajority(nodes)
-  nodes.crash('c')
-  const b = await nodes.restart('b')
-  await nodes.start('a', nodes.node('a').disk)
-  await virtualTime.sleep(10_000)
-  await expectFinding(t, b, {
-    title: /^Appends to default are blocked/,
-    meaning: /Neither history is known to have a quorum/,
-    remedy: /^Do not delete anything. Start c if possible/
-  })
-  nodes.crash('a')
-  await nodes.start('a')
-  await virtualTime.sleep(5000)
-  t.notOk(b.administration.health().findings.some(({ kind }) => kind === 'historyForked'))
-})
-
-t.test('a witness that has lost its journal keeps the events after its checkpoint', async t => {
+t.test('a forked backup that has lost its journal keeps the events written after its checkpoint', async t => {
   const nodes = nodesOf(t)
   await withBackup(nodes)
   const b = nodes.node('b')
@@ -270,7 +285,7 @@ t.test('a witness that has lost its journal keeps the events after its checkpoin
   t.strictSame((await returned.eventStore.files.quarantinedEvents(entry!)).ranges, [{ from: 0, to: 3 }])
 })
 
-t.test('a forked active backup is replaced, although its leader has committed nothing', async t => {
+t.test('a forked active backup can be replaced even though its leader has committed nothing', async t => {
   const nodes = nodesOf(t)
   await withBackup(nodes, 'ACTIVE_BACKUP')
   const copy = await coldCopy(nodes, 'a')
@@ -287,12 +302,12 @@ t.test('a forked active backup is replaced, although its leader has committed no
 })
 
 t.test(
-  'an event in the files of a restarted witness counts as committed, although its journal does not say so',
+  'an event in the files of a restarted backup counts as committed, even if its journal does not record the commit',
   async t => {
     const nodes = nodesOf(t)
     await withBackup(nodes)
     const copy = await coldCopy(nodes, 'a')
-    // Both histories continue with the same election, so the event is all that the witness has more.
+    // Both histories continue with the same election, so this event is the only thing that the backup has in addition.
     const b = nodes.node('b')
     await acknowledged(nodes.node('a'))
     await b.eventStore.checkpointer.stop()
@@ -307,14 +322,14 @@ t.test(
     await nodes.restart('a')
 
     await nodes.start('b', witness)
-    // The first start has cut the event files, and what it wrote again was not synced.
+    // The first start truncated the event files, and the events that it rewrote were not fsynced.
     const restarted = await nodes.restart('b')
     await findingOn(restarted, 'historyForked', 'default')
     t.equal(eventsOn(restarted), 1)
   }
 )
 
-t.test('a fork of _admin is found, also after equal changes and a compaction', async t => {
+t.test('a fork of _admin is detected even after identical changes and a compaction', async t => {
   const nodes = nodesOf(t)
   await withBackup(nodes)
   const copy = await coldCopy(nodes, 'a')
@@ -335,28 +350,31 @@ t.test('a fork of _admin is found, also after equal changes and a compaction', a
   t.strictSame(applicationsOn(b), ['lost'])
 })
 
-t.test('a restored follower is reported, and joins again without its journal', async t => {
-  const nodes = nodesOf(t)
-  await withBackup(nodes)
-  const copy = await coldCopy(nodes, 'b')
-  await nodes.append()
-  const a = nodes.node('a')
-  await acknowledged(a)
-  nodes.crash('b')
-  await nodes.start('b', copy)
-  t.match(await findingOn(a, 'replicaRolledBack', 'default'), {
-    severity: 'broken',
-    remedy: /^Stop b, move only its journal away/
-  })
-  await checkpointed(nodes.node('b'), ADMIN_GROUP)
-  const { fs } = nodes.crash('b')
-  for (const path of fs.paths.filter(path => path.startsWith('/log/'))) await fs.remove(path)
-  const b = await nodes.start('b', copy)
-  await until('b has the event', () => eventsOn(b) === 1)
-  await healthy(a, b)
-})
+t.test(
+  'a follower restored from an old copy is reported, and rejoins once its journal is removed',
+  async t => {
+    const nodes = nodesOf(t)
+    await withBackup(nodes)
+    const copy = await coldCopy(nodes, 'b')
+    await nodes.append()
+    const a = nodes.node('a')
+    await acknowledged(a)
+    nodes.crash('b')
+    await nodes.start('b', copy)
+    t.match(await findingOn(a, 'replicaRolledBack', 'default'), {
+      severity: 'broken',
+      remedy: /^Stop b, move only its journal away/
+    })
+    await checkpointed(nodes.node('b'), ADMIN_GROUP)
+    const { fs } = nodes.crash('b')
+    for (const path of fs.paths.filter(path => path.startsWith('/log/'))) await fs.remove(path)
+    const b = await nodes.start('b', copy)
+    await until('b has the event', () => eventsOn(b) === 1)
+    await healthy(a, b)
+  }
+)
 
-t.test('a replica whose apply decides differently is reported, in a context and in _admin', async t => {
+t.test('a replica whose state machine diverges is reported, both in a context and in _admin', async t => {
   const nodes = nodesOf(t)
   await withBackup(nodes)
   const [a, b] = [nodes.node('a'), nodes.node('b')]

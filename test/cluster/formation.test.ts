@@ -14,7 +14,7 @@ async function leaderOf(nodes: readonly MemoryNode[], context = 'default'): Prom
   return found!
 }
 
-t.test('three nodes join one after the other, and each gets all contexts and events', async t => {
+t.test('three nodes join one at a time, and each gets all contexts and events', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   for (const { administration } of all) {
@@ -40,7 +40,7 @@ t.test('three nodes join one after the other, and each gets all contexts and eve
   t.same(nodes.fatals, [])
 })
 
-t.test('nodes that register at the same moment all join', async t => {
+t.test('nodes that register concurrently all join', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
   const others = await Promise.all(['b', 'c', 'd'].map(name => nodes.start(name)))
@@ -49,34 +49,37 @@ t.test('nodes that register at the same moment all join', async t => {
   t.same(Object.keys(rolesOf(a!.administration, 'default')), ['a', 'b', 'c', 'd'])
 })
 
-t.test('a node joins the contexts that it names, or none, and can be added to others later', async t => {
-  const nodes = nodesOf(t)
-  const [a] = await nodes.form('a')
-  await a!.administration.createContext({ context: 'orders' })
-  const b = await nodes.start('b')
-  const c = await nodes.start('c')
-  await join(b, a!, ['orders'])
-  await join(c, a!, [])
-  await nodes.settled()
-  t.same(rolesOf(a!.administration, 'orders'), { a: 'PRIMARY', b: 'PRIMARY' })
-  t.equal(b.administration.isAdminNode, false)
-  await until('b has orders and nothing else', () => b.eventStore.has('orders'))
-  t.same([b.eventStore.has('default'), c.eventStore.has('orders')], [false, false])
-  t.same(
-    b.administration.contexts().map(({ context }) => context),
-    ['orders'],
-    'a node outside _admin lists only its own contexts'
-  )
-  await t.rejects(b.administration.createContext({ context: 'x' }), {
-    code: 'AXONIQ-1100',
-    message: /Send the request to a/
-  })
-  await a!.administration.setMember('default', { node: 'c', role: 'PRIMARY' })
-  await nodes.settled()
-  await until('c has default', () => c.eventStore.has('default'))
-})
+t.test(
+  'a node joins only the contexts that it requests, if any, and can be added to others later',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a] = await nodes.form('a')
+    await a!.administration.createContext({ context: 'orders' })
+    const b = await nodes.start('b')
+    const c = await nodes.start('c')
+    await join(b, a!, ['orders'])
+    await join(c, a!, [])
+    await nodes.settled()
+    t.same(rolesOf(a!.administration, 'orders'), { a: 'PRIMARY', b: 'PRIMARY' })
+    t.equal(b.administration.isAdminNode, false)
+    await until('b has orders and nothing else', () => b.eventStore.has('orders'))
+    t.same([b.eventStore.has('default'), c.eventStore.has('orders')], [false, false])
+    t.same(
+      b.administration.contexts().map(({ context }) => context),
+      ['orders'],
+      'a node outside _admin lists only its own contexts'
+    )
+    await t.rejects(b.administration.createContext({ context: 'x' }), {
+      code: 'AXONIQ-1100',
+      message: /Send the request to a/
+    })
+    await a!.administration.setMember('default', { node: 'c', role: 'PRIMARY' })
+    await nodes.settled()
+    await until('c has default', () => c.eventStore.has('default'))
+  }
+)
 
-t.test('an invalid join is refused before anything changes', async t => {
+t.test('an invalid join is rejected before anything changes', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
   const before = a!.cluster.admin.metadata.snapshot()
@@ -98,7 +101,7 @@ t.test('an invalid join is refused before anything changes', async t => {
   t.equal(fresh.administration.isInitialised, false)
 })
 
-t.test('a node joins although the leader of _admin has just died', async t => {
+t.test('a node can join right after the leader of _admin has crashed', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all, '_admin')
@@ -109,7 +112,7 @@ t.test('a node joins although the leader of _admin has just died', async t => {
   t.ok(other!.administration.nodes().some(({ name }) => name === 'd'))
 })
 
-t.test('repeating init or join changes nothing', async t => {
+t.test('init and join are idempotent', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b')
   await a!.administration.initialise(['default'])
@@ -118,7 +121,7 @@ t.test('repeating init or join changes nothing', async t => {
   await t.rejects(b!.administration.initialise(['default']), { code: 'AXONIQ-2306' })
 })
 
-t.test('a cluster whose nodes were all killed recovers when they start in any order', async t => {
+t.test('a cluster recovers after all nodes were killed, regardless of the start order', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
@@ -136,7 +139,7 @@ t.test('a cluster whose nodes were all killed recovers when they start in any or
   }
 })
 
-t.test('a node without peers keeps its events when it is started under another name', async t => {
+t.test('a node without peers keeps its events when it restarts under a new name', async t => {
   const nodes = nodesOf(t)
   let node = await nodes.start('a')
   await node.administration.initialise(['default'])
@@ -146,13 +149,13 @@ t.test('a node without peers keeps its events when it is started under another n
       .feature(aggregateFeature)
       .append([event('x', i)])
     node = await nodes.start(name, nodes.crash(node.name))
-    t.equal(node.eventStore.get('default').lastToken(), i, `killed, and started as ${name}`)
+    t.equal(node.eventStore.get('default').lastToken(), i, `killed, then restarted as ${name}`)
   }
   await nodes.settled()
   t.same(rolesOf(node.administration, 'default'), { d: 'PRIMARY' })
 })
 
-t.test('a removed node leaves all contexts at once, and can join again as a new member', async t => {
+t.test('a removed node leaves all contexts at once, and can rejoin as a new member', async t => {
   const nodes = nodesOf(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   await a!.administration.removeNode('c')
@@ -160,40 +163,46 @@ t.test('a removed node leaves all contexts at once, and can join again as a new 
   await nodes.settled()
   t.same(rolesOf(a!.administration, 'default'), { a: 'PRIMARY', b: 'PRIMARY' })
   t.same([c!.eventStore.has('default'), c!.administration.contexts()], [false, []])
-  t.same(c!.closedContexts, [['default', true]], 'its clients are told to use another node')
+  t.same(c!.closedContexts, [['default', true]], 'its clients are directed to another node')
   await join(c!, a!)
   await nodes.settled()
   await until('c has default', () => c!.eventStore.has('default'))
   t.same(Object.keys(rolesOf(a!.administration, '_admin')), ['a', 'b', 'c'])
 })
 
-t.test('a node that joins again while it is leaving becomes a member after it has left', async t => {
-  const nodes = nodesOf(t)
-  const [a, , c] = await nodes.form('a', 'b', 'c')
-  await a!.administration.removeNode('c')
-  await join(c!, a!)
-  await nodes.settled()
-  t.same(rolesOf(a!.administration, 'default'), { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })
-})
+t.test(
+  'a node that rejoins while it is leaving finishes leaving first, and then becomes a member',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, , c] = await nodes.form('a', 'b', 'c')
+    await a!.administration.removeNode('c')
+    await join(c!, a!)
+    await nodes.settled()
+    t.same(rolesOf(a!.administration, 'default'), { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })
+  }
+)
 
-t.test('a node that left one cluster and began another keeps the new one after a crash', async t => {
-  const nodes = nodesOf(t)
-  const [a, b] = await nodes.form('a', 'b')
-  await a!.administration.removeNode('b')
-  await until('b has left', () => b!.cluster.admin.membershipState?.kind === 'left')
-  // It crashes before the next checkpoint, which is seconds away on a real node.
-  await b!.eventStore.checkpointer.stop()
-  await b!.administration.initialise(['default'])
-  await b!.eventStore
-    .get('default')
-    .feature(aggregateFeature)
-    .append([event('x', 0)])
-  const again = await nodes.restart('b')
-  t.same(rolesOf(again.administration, 'default'), { b: 'PRIMARY' })
-  t.equal(again.eventStore.get('default').lastToken(), 0)
-})
+t.test(
+  'a node that left one cluster and bootstrapped another stays in the new one after a crash',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, b] = await nodes.form('a', 'b')
+    await a!.administration.removeNode('b')
+    await until('b has left', () => b!.cluster.admin.membershipState?.kind === 'left')
+    // Crash before the next checkpoint, which would be seconds away on a real node.
+    await b!.eventStore.checkpointer.stop()
+    await b!.administration.initialise(['default'])
+    await b!.eventStore
+      .get('default')
+      .feature(aggregateFeature)
+      .append([event('x', 0)])
+    const again = await nodes.restart('b')
+    t.same(rolesOf(again.administration, 'default'), { b: 'PRIMARY' })
+    t.equal(again.eventStore.get('default').lastToken(), 0)
+  }
+)
 
-t.test('a node removed while it was down learns that on its return, and restores nothing', async t => {
+t.test('a node that was removed while down learns of it on its return, and brings back nothing', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b', 'c')
   const disk = nodes.crash('c')
@@ -205,11 +214,11 @@ t.test('a node removed while it was down learns that on its return, and restores
   await until('c knows that it was removed', () => !c.administration.isInitialised)
   t.same(Object.keys(rolesOf(a!.administration, 'default')), ['a', 'b'])
   const again = await nodes.restart('c')
-  t.equal(again.administration.isInitialised, false, 'also after a restart')
+  t.equal(again.administration.isInitialised, false, 'it stays removed after a restart')
   t.equal(again.eventStore.has('default'), false)
 })
 
-t.test('a node that lost its disk joins again in its old roles, with new ids', async t => {
+t.test('a node that lost its disk rejoins in its old roles, with new ids', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
@@ -231,7 +240,7 @@ t.test('a node that lost its disk joins again in its old roles, with new ids', a
   t.not(leader.cluster.admin.metadata.nodes.find(({ name }) => name === lost.name)!.member, before)
 })
 
-t.test('after each role change, exactly the members whose role stores events have them', async t => {
+t.test('after each role change, a member has the events only if its role stores them', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   await (await leaderOf(all)).eventStore
@@ -247,13 +256,13 @@ t.test('after each role change, exactly the members whose role stores events hav
       const { eventStore } = nodes.node(node)
       const stores = role !== 'MESSAGING_ONLY'
       await until(`${node} ${stores ? 'has' : 'has no'} events`, () => eventStore.has('default') === stores)
-      if (stores) await until(`${node} has them all`, () => eventStore.get('default').lastToken() === 0)
+      if (stores) await until(`${node} has all events`, () => eventStore.get('default').lastToken() === 0)
     }
   }
   t.same(nodes.fatals, [])
 })
 
-t.test('a messages-only node forgets the leader of a deleted context', async t => {
+t.test('a messaging-only node forgets the leader of a deleted context', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b')
   const roles = [
@@ -269,16 +278,16 @@ t.test('a messages-only node forgets the leader of a deleted context', async t =
   t.equal(
     b!.consensus.leaderOf(group),
     undefined,
-    'in another cluster the same group number means another context'
+    'in another cluster, the same group id would refer to a different context'
   )
 })
 
-t.test('without a majority of _admin, changes are refused and the missing nodes are named', async t => {
+t.test('without a quorum in _admin, changes are rejected with the names of the missing nodes', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b', 'c')
   nodes.crash('b')
   nodes.crash('c')
-  await until('no node leads', () => a!.consensus.status(0)!.leader === undefined)
+  await until('there is no leader', () => a!.consensus.status(0)!.leader === undefined)
   await t.rejects(a!.administration.createContext({ context: 'x' }), {
     code: 'AXONIQ-2100',
     message: /2 of its 3 nodes.*b, c are not connected/
@@ -286,7 +295,7 @@ t.test('without a majority of _admin, changes are refused and the missing nodes 
   t.equal(a!.administration.contexts().length, 2, 'contexts can still be listed')
 })
 
-t.test('a node outside _admin restarts and serves while every admin node is down', async t => {
+t.test('a node outside _admin restarts and serves clients while every admin node is down', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
   const others = await Promise.all(['b', 'c', 'd'].map(name => nodes.start(name)))
@@ -299,7 +308,7 @@ t.test('a node outside _admin restarts and serves while every admin node is down
   await nodes.append('orders')
 })
 
-t.test('the last node can continue alone when the majority is lost for good', async t => {
+t.test('the last node can recover from a permanent quorum loss', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
@@ -321,7 +330,7 @@ t.test('the last node can continue alone when the majority is lost for good', as
   await nodes.settled()
   nodes.crash('c')
   const again = await nodes.start('c', disks.get('c'), cluster)
-  t.equal(again.eventStore.get('default').lastToken(), 10, 'the setting has no effect a second time')
+  t.equal(again.eventStore.get('default').lastToken(), 10, 'the setting has no effect on the second start')
   const fresh = await nodes.start('d')
   await join(fresh, again)
   await nodes.settled()

@@ -7,7 +7,7 @@ import { join, nodesOf, until } from './memory/memory-nodes.js'
 const statusOf = ({ cluster, consensus }: MemoryNode) =>
   consensus.status(cluster.admin.metadata.find('default')!.group)
 
-t.test('a new member that is killed before its first snapshot arrives waits for it again', async t => {
+t.test('a new member that is killed before its first snapshot arrives resumes waiting for it', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
   await a!.eventStore
@@ -21,11 +21,11 @@ t.test('a new member that is killed before its first snapshot arrives waits for 
   nodes.network.streamFilter = () => false
   await a!.administration.setMember('default', { node: 'b', role: 'PRIMARY' })
   const group = a!.cluster.admin.metadata.find('default')!.group
-  await until('the log of b knows the term', () => (b.journal.hardState(group)?.term ?? 0) > 0)
+  await until('b has stored the term in its journal', () => (b.journal.hardState(group)?.term ?? 0) > 0)
   const { self } = statusOf(b)!
   const { index } = b.consensus.applied(0)
   await until(
-    'b knows its context at the next start',
+    'b has checkpointed its membership in the context',
     () => b.eventStore.checkpointer.newest(0)?.position.index === index
   )
   const again = await nodes.restart('b')

@@ -2,7 +2,7 @@ import t from 'tap'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
 
 for (const reason of ['lost its disk', 'was removed'])
-  t.test(`a node that ${reason} gets a new id even if the member it asks is behind`, async t => {
+  t.test(`a node that ${reason} gets a new id even if it joins through a lagging member`, async t => {
     const nodes = nodesOf(t)
     const [a, old] = await nodes.form('a', 'c', 'd')
     const b = await nodes.start('b')
@@ -31,7 +31,7 @@ for (const reason of ['lost its disk', 'was removed'])
       return isKnown
     }
     const joining = join(c, b)
-    await until('b has heard that the change is accepted', () => accepted > 0)
+    await until('b knows that the change was accepted', () => accepted > 0)
     nodes.network.filter = filter
     await joining
     t.not(memberOf(), before)

@@ -2,10 +2,10 @@ import fc from 'fast-check'
 import t from 'tap'
 import { LagHistory } from '../../src/cluster/health/lag-history.js'
 
-/** A log that grows by ten entries and 1000 bytes a second. */
+/** Samples a log that grows by 10 entries and 1,000 bytes per second. */
 const at = (second: number) => ({ atMs: second * 1000, last: second * 10, bytes: second * 1000 })
 
-t.test('the lag of a member is known in entries, bytes and time', async t => {
+t.test('reports the lag of a member in entries, bytes and time', async t => {
   const history = new LagHistory()
   for (let second = 0; second <= 100; second++) history.record(at(second))
   t.same(history.lag(1000, at(100)), { entries: 0, bytes: 0, ms: 0 })
@@ -13,18 +13,18 @@ t.test('the lag of a member is known in entries, bytes and time', async t => {
   t.same(history.lag(505, at(100)), { entries: 495, bytes: 49_500, ms: 49_000 })
 })
 
-t.test('an entry written after a quiet hour does not make followers an hour late', async t => {
+t.test('an entry written after an idle hour does not put followers an hour behind', async t => {
   const history = new LagHistory()
   for (let second = 0; second < 3600; second++) history.record({ atMs: second * 1000, last: 10, bytes: 10 })
   history.record({ atMs: 3_600_000, last: 11, bytes: 20 })
   t.same(history.lag(10, { atMs: 3_600_500, last: 11, bytes: 20 }), { entries: 1, bytes: 10, ms: 500 })
 })
 
-t.test('without a history the lag is known in entries only', async t => {
+t.test('without a history, reports the lag in entries only', async t => {
   t.same(new LagHistory().lag(3, at(1)), { entries: 7, bytes: 0, ms: 0 })
 })
 
-t.test('over several days the lag stays accurate within a few percent', async () => {
+t.test('the lag stays accurate to within a few percent over several days', async () => {
   const history = new LagHistory()
   const days = 3 * 86_400
   for (let second = 0; second <= days; second++) history.record(at(second))

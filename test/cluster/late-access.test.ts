@@ -3,7 +3,7 @@ import { hashToken, Passwords } from '../../src/access/index.js'
 import { ClusterAccess } from '../../src/cluster/index.js'
 import { join, nodesOf } from './memory/memory-nodes.js'
 
-t.test('changing roles on a node that is behind keeps the token of the application', async t => {
+t.test("changing an application's roles through a lagging node keeps its token", async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
   const b = await nodes.start('b')

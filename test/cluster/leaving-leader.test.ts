@@ -1,17 +1,21 @@
 import t from 'tap'
 import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
 
-t.test('a leader that cannot leave its group yet takes events until it has left', async t => {
+t.test('a leader that cannot leave its group yet accepts appends until it has left', async t => {
   const nodes = nodesOf(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   await a!.administration.transferLeadership('default', 'c')
   const disk = nodes.crash('b')
   await a!.administration.removeNode('c')
-  await until('c knows that it is to leave', () => c!.cluster.record?.leaving !== undefined)
+  await until('c knows that it is being removed', () => c!.cluster.record?.leaving !== undefined)
   const refused = () => c!.cluster.router.refusal('default', 'events')
   t.equal(c!.cluster.reports.leaderOf(c!.cluster.admin.metadata.find('default')!.group), 'c')
   t.equal(refused(), undefined)
-  t.match(c!.cluster.router.refusal('default', 'messages'), { code: 'AXONIQ-1400' }, 'clients go elsewhere')
+  t.match(
+    c!.cluster.router.refusal('default', 'messages'),
+    { code: 'AXONIQ-1400' },
+    'messaging clients are directed to another node'
+  )
   const token = await nodes.append()
 
   await nodes.start('b', disk)
@@ -22,32 +26,35 @@ t.test('a leader that cannot leave its group yet takes events until it has left'
 })
 
 for (const place of ['group', 'cluster']) {
-  t.test(`a node that was to leave its ${place} keeps its events when it continues alone`, async t => {
-    const nodes = nodesOf(t)
-    const [a, , c] = await nodes.form('a', 'b', 'c')
-    await a!.administration.transferLeadership('default', 'c')
-    nodes.crash('b')
-    await (place === 'group'
-      ? a!.administration.removeMember('default', 'c')
-      : a!.administration.removeNode('c'))
-    await until(
-      'c knows that it is to leave',
-      () => c!.cluster.router.refusal('default', 'messages') !== undefined
-    )
-    const token = await nodes.append()
-    await checkpointed(c!, ...c!.consensus.groups())
-    const lost = a!.administration.cluster
-    nodes.crash('a')
-    const alone = await nodes.start('c', nodes.crash('c'), lost)
-    if (!t.ok(alone.eventStore.has('default'), 'the context is still there')) return
-    t.equal(await nodes.append(), token + 1)
-    await nodes.settled()
-    const again = await nodes.restart('c')
-    t.equal(await nodes.append(), token + 2)
-    t.same(
-      again.administration.nodes().map(({ name }) => name),
-      ['c']
-    )
-    t.same(nodes.fatals, [])
-  })
+  t.test(
+    `a node that was being removed from its ${place} keeps its events in quorum-loss recovery`,
+    async t => {
+      const nodes = nodesOf(t)
+      const [a, , c] = await nodes.form('a', 'b', 'c')
+      await a!.administration.transferLeadership('default', 'c')
+      nodes.crash('b')
+      await (place === 'group'
+        ? a!.administration.removeMember('default', 'c')
+        : a!.administration.removeNode('c'))
+      await until(
+        'c knows that it is being removed',
+        () => c!.cluster.router.refusal('default', 'messages') !== undefined
+      )
+      const token = await nodes.append()
+      await checkpointed(c!, ...c!.consensus.groups())
+      const lost = a!.administration.cluster
+      nodes.crash('a')
+      const alone = await nodes.start('c', nodes.crash('c'), lost)
+      if (!t.ok(alone.eventStore.has('default'), 'the context still exists')) return
+      t.equal(await nodes.append(), token + 1)
+      await nodes.settled()
+      const again = await nodes.restart('c')
+      t.equal(await nodes.append(), token + 2)
+      t.same(
+        again.administration.nodes().map(({ name }) => name),
+        ['c']
+      )
+      t.same(nodes.fatals, [])
+    }
+  )
 }

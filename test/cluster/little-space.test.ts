@@ -1,7 +1,7 @@
 import t from 'tap'
 import { nodesOf, until } from './memory/memory-nodes.js'
 
-t.test('a leader below the minimum of free space hands over, and appends go on', async t => {
+t.test('a leader that is low on disk space transfers leadership, and appends continue', async t => {
   const nodes = nodesOf(t)
   const members = await nodes.form('a', 'b', 'c')
   const { group } = members[0]!.cluster.admin.metadata.find('default')!
@@ -9,8 +9,8 @@ t.test('a leader below the minimum of free space hands over, and appends go on',
   await until('default has a leader', () => leader() !== undefined)
   const first = leader()!
   first.disk.fs.freeBytes = () => Promise.resolve(500)
-  await until('the node refuses appends', () => first.eventStore.lowDiskSpaceReason !== undefined)
-  await until('another node leads', () => leader() !== undefined && leader() !== first)
+  await until('the node rejects appends', () => first.eventStore.lowDiskSpaceReason !== undefined)
+  await until('another node is leader', () => leader() !== undefined && leader() !== first)
   const token = await nodes.append()
   await until('the first node has the event', () => first.eventStore.get('default').lastToken() === token)
 })

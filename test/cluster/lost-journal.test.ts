@@ -9,10 +9,10 @@ function hasEvent({ name, eventStore }: MemoryNode, token: number, context = 'de
 }
 
 function finds({ name, administration }: MemoryNode, text: RegExp): Promise<void> {
-  return until(`${name} finds ${text}`, () => text.test(JSON.stringify(administration.health())))
+  return until(`${name} reports ${text}`, () => text.test(JSON.stringify(administration.health())))
 }
 
-t.test('members that lose their journals in turn come back, and never use their old ids', async t => {
+t.test('members that lose their journals one after another rejoin, and never use their old ids', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a', 'b', 'c')
   for (const name of ['a', 'b', 'a']) {
@@ -22,9 +22,9 @@ t.test('members that lose their journals in turn come back, and never use their 
     const token = await nodes.append()
     const before = nodes.network.sent.length
     const node = await nodes.start(name, disk)
-    node.eventStore.removal.quarantineContext = async () => void t.fail('the events are to stay')
+    node.eventStore.removal.quarantineContext = async () => void t.fail('the events must not be quarantined')
     t.equal(node.administration.isRejoining, true)
-    await until('it has its roles again', () => !node.administration.isRejoining)
+    await until('the node has regained its roles', () => !node.administration.isRejoining)
     await hasEvent(node, token)
     await nodes.settled()
     await finds(node, /"works"/)
@@ -37,7 +37,7 @@ t.test('members that lose their journals in turn come back, and never use their 
   t.same(nodes.fatals, [])
 })
 
-t.test('a member without journal does not help a node to lead that lacks an event', async t => {
+t.test('a member without a journal does not help elect a node that lacks an event', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a', 'b', 'c')
   const ofC = nodes.crash('c')
@@ -48,42 +48,48 @@ t.test('a member without journal does not help a node to lead that lacks an even
   await nodes.start('b', ofB)
   const b = await nodes.restart('b')
   await finds(c, /Start a again/)
-  t.same(b.consensus.groups(), [], 'no group runs, also after a second start')
+  t.same(b.consensus.groups(), [], 'no group runs, even after a second start')
   await nodes.start('a', ofA)
   for (const node of [b, c]) await hasEvent(node, token)
 })
 
-t.test('a context that is newer than the checkpoint of _admin does not run under its old id', async t => {
-  const nodes = nodesOf(t)
-  const [a, , c] = await nodes.form('a', 'b', 'c')
-  await checkpointed(c!, 0)
-  await c!.eventStore.checkpointer.stop()
-  await a!.administration.createContext({ context: 'young' })
-  await hasEvent(c!, await nodes.append('young'), 'young')
-  const disk = nodes.crash('c')
-  for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
-  const again = await nodes.start('c', disk)
-  const ids = new Set<number | undefined>()
-  again.consensus.subscribe({ created: group => void ids.add(again.consensus.membershipOf(group)?.self) })
-  await hasEvent(again, await nodes.append('young'), 'young')
-  t.same([...ids], [again.cluster.admin.ownId])
-})
+t.test(
+  'a context created after the last checkpoint of _admin does not run under the old member id',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, , c] = await nodes.form('a', 'b', 'c')
+    await checkpointed(c!, 0)
+    await c!.eventStore.checkpointer.stop()
+    await a!.administration.createContext({ context: 'young' })
+    await hasEvent(c!, await nodes.append('young'), 'young')
+    const disk = nodes.crash('c')
+    for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
+    const again = await nodes.start('c', disk)
+    const ids = new Set<number | undefined>()
+    again.consensus.subscribe({ created: group => void ids.add(again.consensus.membershipOf(group)?.self) })
+    await hasEvent(again, await nodes.append('young'), 'young')
+    t.same([...ids], [again.cluster.admin.ownId])
+  }
+)
 
-t.test('the only copy of a context goes on, and lost events are fetched', async t => {
-  const nodes = nodesOf(t)
-  const [a, , c] = await nodes.form('a', 'b', 'c')
-  await a!.administration.createContext({ context: 'own', roles: [{ node: 'c', role: 'PRIMARY' }] })
-  await nodes.append('own')
-  const token = await nodes.append()
-  await hasEvent(c!, token)
-  await hasEvent(await nodes.start('c', await withoutJournal(nodes, 'c', '/events/default/')), token)
-  t.equal(await nodes.append('own'), 1)
-  await nodes.settled()
-  await nodes.restart('c')
-  t.equal(await nodes.append('own'), 2)
-})
+t.test(
+  'the only replica of a context keeps working, and lost events of other contexts are fetched',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, , c] = await nodes.form('a', 'b', 'c')
+    await a!.administration.createContext({ context: 'own', roles: [{ node: 'c', role: 'PRIMARY' }] })
+    await nodes.append('own')
+    const token = await nodes.append()
+    await hasEvent(c!, token)
+    await hasEvent(await nodes.start('c', await withoutJournal(nodes, 'c', '/events/default/')), token)
+    t.equal(await nodes.append('own'), 1)
+    await nodes.settled()
+    await nodes.restart('c')
+    t.equal(await nodes.append('own'), 2)
+  }
+)
 
-t.test('a node that was removed does not come back by losing its journal', async t => {
+t.test('a removed node does not become a member again by losing its journal', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const disk = await withoutJournal(nodes, 'c')
@@ -96,7 +102,7 @@ t.test('a node that was removed does not come back by losing its journal', async
   t.same(nodes.fatals, [])
 })
 
-t.test('if all journals are lost, the nodes name the way on, which keeps the events', async t => {
+t.test('if all journals are lost, the nodes propose a remedy that keeps the events', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b', 'c')
   const token = await nodes.append()
@@ -115,22 +121,25 @@ t.test('if all journals are lost, the nodes name the way on, which keeps the eve
   await nodes.settled()
 })
 
-t.test('a copy whose group has no majority left is kept, and can continue alone', async t => {
-  const nodes = nodesOf(t)
-  const [a, b] = await nodes.form('a', 'b', 'c')
-  const roles = ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
-  await a!.administration.createContext({ context: 'pair', roles })
-  await hasEvent(b!, await nodes.append('pair'), 'pair')
-  const again = await nodes.start('b', await withoutJournal(nodes, 'b'))
-  await hasEvent(again, await nodes.append())
-  await finds(a!, /copiesLost.*The only remaining replica, on a, does not form a quorum.*continue-alone/)
-  await nodes.start('b', nodes.crash('b'), a!.administration.cluster)
-  for (const name of ['a', 'c']) nodes.crash(name)
-  t.equal(await nodes.append('pair'), 1)
-  await nodes.settled()
-})
+t.test(
+  'a replica whose group has lost its quorum is kept, and can be used for quorum-loss recovery',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, b] = await nodes.form('a', 'b', 'c')
+    const roles = ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
+    await a!.administration.createContext({ context: 'pair', roles })
+    await hasEvent(b!, await nodes.append('pair'), 'pair')
+    const again = await nodes.start('b', await withoutJournal(nodes, 'b'))
+    await hasEvent(again, await nodes.append())
+    await finds(a!, /copiesLost.*The only remaining replica, on a, does not form a quorum.*continue-alone/)
+    await nodes.start('b', nodes.crash('b'), a!.administration.cluster)
+    for (const name of ['a', 'c']) nodes.crash(name)
+    t.equal(await nodes.append('pair'), 1)
+    await nodes.settled()
+  }
+)
 
-t.test('a node that has its new id, and has heard of no leader since, can continue alone', async t => {
+t.test('quorum-loss recovery works on a node that has its new id but has had no leader since', async t => {
   const nodes = nodesOf(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   await hasEvent(c!, await nodes.append())

@@ -15,16 +15,19 @@ const context = (founders?: readonly Member[]): ContextRecord => ({
   ...(founders && { founders })
 })
 
-t.test('founders start with the same members; later members start with none and wait', async t => {
-  const founded = context([member(1), member(2)])
-  t.same(initialMembership(founded, member(2))?.conf.voters, [1, 2])
-  t.same(initialMembership(founded, member(3))?.conf.voters, [])
-})
+t.test(
+  'initial members start with the same configuration, and later members start with an empty one',
+  async t => {
+    const founded = context([member(1), member(2)])
+    t.same(initialMembership(founded, member(2))?.conf.voters, [1, 2])
+    t.same(initialMembership(founded, member(3))?.conf.voters, [])
+  }
+)
 
 t.test(
-  'a context from a version without clusters has one founder, and no joining node takes its place',
+  'a context from a version without clustering has one initial member, and a joining node does not replace it',
   async t => {
-    t.equal(initialMembership(context(), member(1)), undefined, 'a group of one')
+    t.equal(initialMembership(context(), member(1)), undefined, 'a single-member group')
     t.same(initialMembership(context(), member(2)), {
       self: 2,
       conf: { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false },

@@ -2,9 +2,9 @@ import t from 'tap'
 import { StorageFullError } from '../../src/storage/index.js'
 import { nodesOf, until } from './memory/memory-nodes.js'
 
-// An unhandled rejection would end a server process; here it fails the test.
+// An unhandled rejection would crash a real server process. Here it fails the test.
 
-t.test('a node whose disk is full keeps running, and creates a new context when there is space', async t => {
+t.test('a node with a full disk keeps running, and creates a new context once there is space', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const { store } = b!.disk
@@ -25,7 +25,7 @@ t.test('a node whose disk is full keeps running, and creates a new context when 
   t.same(nodes.fatals, [])
 })
 
-t.test('a node that can not remove a file keeps running, and removes it later', async t => {
+t.test('a node that cannot remove a file keeps running, and removes it later', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const token = await nodes.append()
@@ -42,12 +42,12 @@ t.test('a node that can not remove a file keeps running, and removes it later', 
   fs.injectFault(undefined)
   await a!.administration.createContext({ context: 'later' })
   await until('b has the next context', () => b!.eventStore.has('later'))
-  await until('the files are gone', () => files().length === 0)
+  await until('the files are removed', () => files().length === 0)
   t.same(nodes.fatals, [])
 })
 
 for (const change of ['purge', 'delete and create'])
-  t.test(`a late removal of an old context keeps the events of its successor: ${change}`, async t => {
+  t.test(`a delayed removal of an old context keeps the events of its successor: ${change}`, async t => {
     const nodes = nodesOf(t)
     const [a] = await nodes.form('a')
     const { administration, eventStore, disk } = a!
@@ -66,6 +66,6 @@ for (const change of ['purge', 'delete and create'])
     await until('the old context is removed', () => old().length === 0 || !eventStore.has('default'))
     t.equal(eventStore.get('default').lastToken(), token)
     const again = await nodes.restart('a')
-    t.equal(again.eventStore.get('default').lastToken(), token, 'also after a restart')
+    t.equal(again.eventStore.get('default').lastToken(), token, 'the events survive a restart')
     t.same(nodes.fatals, [])
   })

@@ -15,7 +15,7 @@ import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/ti
 const KEEP = { preserveEventStore: true }
 const FIRST = '00000000000000000000.events'
 
-t.test('a node that comes back receives only what it lacks, and repairs a corrupt store', async t => {
+t.test('a returning node receives only what it lacks, and repairs its store if it is corrupt', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await withBackup(nodes)
   await fill(a, 20)
@@ -25,7 +25,10 @@ t.test('a node that comes back receives only what it lacks, and repairs a corrup
   const before = b.consensus.transfers.stats.receivedBytes
   await comeBack(a)
   await until('b has the same files', () => filesOf(b) === filesOf(a))
-  t.ok(b.consensus.transfers.stats.receivedBytes - before < 100_000, 'the 400 kB that b had were not sent')
+  t.ok(
+    b.consensus.transfers.stats.receivedBytes - before < 100_000,
+    'the 400 kB that b already had were not sent'
+  )
 
   await leave(a, b)
   b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
@@ -33,23 +36,26 @@ t.test('a node that comes back receives only what it lacks, and repairs a corrup
   await until('b has the same files', () => filesOf(b) === filesOf(a))
 })
 
-t.test('a corrupt store that nobody can repair is kept, and taken up once somebody can', async t => {
-  const [a, b] = await withBackup(nodesOf(t))
-  await fill(a, 20)
-  await leave(a, b)
-  for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-  const kept = filesOf(b)
-  await comeBack(a)
-  t.match(await refusal(a), {
-    meaning: /is corrupt, and cannot be repaired yet: no source has an intact copy of event 0/
-  })
-  t.ok(filesOf(b) === kept, 'the files are unchanged')
-  a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-  await until('b has the same files', () => filesOf(b) === filesOf(a))
-})
+t.test(
+  'a corrupt store that no member can repair is kept, and adopted once a repair is possible',
+  async t => {
+    const [a, b] = await withBackup(nodesOf(t))
+    await fill(a, 20)
+    await leave(a, b)
+    for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+    const kept = filesOf(b)
+    await comeBack(a)
+    t.match(await refusal(a), {
+      meaning: /is corrupt, and cannot be repaired yet: no source has an intact copy of event 0/
+    })
+    t.ok(filesOf(b) === kept, 'the files are unchanged')
+    a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+    await until('b has the same files', () => filesOf(b) === filesOf(a))
+  }
+)
 
 t.test(
-  'a store is taken up although the leader has a corrupt event in the segment where it ends',
+  'a store is adopted even if the leader has a corrupt event in the segment where the store ends',
   async t => {
     const [a, b] = await withBackup(nodesOf(t))
     await fill(a, 1)
@@ -58,7 +64,9 @@ t.test(
     await checkpointed(a, 1)
     a.disk.fs.flipBit(`/events/default/${FIRST}`, 25_000, 1)
     await comeBack(a)
-    await until('b has a replica, without which no loss can be accepted', () => b.eventStore.has('default'))
+    await until('b has a replica, which is required before a loss can be accepted', () =>
+      b.eventStore.has('default')
+    )
   }
 )
 
@@ -101,19 +109,22 @@ for (const when of ['before', 'after'])
     }
   })
 
-t.test('the only store comes back although it is corrupt, and the status names the event', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
-  await tiered.fill(35)
-  await tiered.admin.deleteContext(CONTEXT, KEEP)
-  flip(tiered.nodes.node('a').disk.fs, 12)
-  await tiered.admin.createContext({ context: CONTEXT })
-  t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
-    remedy: /--accept-loss/
-  })
-  t.same(await eventually(() => tiered.read('a', 13)), range(13, 35))
-})
+t.test(
+  'the only store is restored even if it is corrupt, and the status names the corrupt event',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+    await tiered.fill(35)
+    await tiered.admin.deleteContext(CONTEXT, KEEP)
+    flip(tiered.nodes.node('a').disk.fs, 12)
+    await tiered.admin.createContext({ context: CONTEXT })
+    t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
+      remedy: /--accept-loss/
+    })
+    t.same(await eventually(() => tiered.read('a', 13)), range(13, 35))
+  }
+)
 
-t.test('the node with which a context begins cannot be removed before it has opened its store', async t => {
+t.test('the node whose store seeds a context cannot be removed before it has opened that store', async t => {
   const tiered = await TieredNodes.form(t, { a: '', b: 'PRIMARY' })
   await tiered.fill(5)
   await tiered.admin.deleteContext(CONTEXT, KEEP)
@@ -133,45 +144,48 @@ t.test('the node with which a context begins cannot be removed before it has ope
 })
 
 t.test(
-  'a store with transformed events comes back, and gets the transformation that it has missed',
+  'a store with transformed events is restored, and receives the transformation that it missed',
   async t => {
     const [a, b] = await withBackup(nodesOf(t))
     const store = a.eventStore.get('default')
     await fill(a, 20)
-    await until('both know transformations', () => store.state.featureVersion >= 3)
+    await until('both nodes support transformations', () => store.state.featureVersion >= 3)
     await beginApplying(store, new Map([0, 19].map(token => [token, undefined])))
-    await until('both have the new files', () => isFinished(store) && filesOf(b) === filesOf(a))
+    await until('both nodes have the new files', () => isFinished(store) && filesOf(b) === filesOf(a))
     await leave(a, b)
     await beginApplying(store, new Map([[1, undefined]]))
-    await until('it is applied', () => isFinished(store))
+    await until('the transformation is applied', () => isFinished(store))
     await comeBack(a)
     await until('b has the same files', () => filesOf(b) === filesOf(a))
   }
 )
 
-t.test('a store that is longer or differs is refused and not cut, until it is moved away', async t => {
-  const nodes = nodesOf(t)
-  const [a, b] = await withBackup(nodes)
-  await fill(a, 5)
-  await leave(a, b)
-  const kept = filesOf(b)
-  await a.administration.purgeContext('default')
-  await fill(a, 2)
-  await comeBack(a)
-  t.match(await refusal(a), {
-    title: 'b has rejected its preserved event store of default',
-    meaning: /is ahead of .* has 5 events, but the leader has 2/,
-    remedy: /Move \/events\/default out/
-  })
-  await fill(a, 5)
-  const restarted = await nodes.restart('b')
-  t.match(await refusal(restarted), { meaning: /differs from the leader's store/ })
-  t.ok(filesOf(b) === kept, 'the files are unchanged')
-  await b.disk.fs.rename('/events/default', '/elsewhere')
-  await until('b has the events of the leader', () => lastToken(restarted) === 6)
-})
+t.test(
+  "a store that is ahead of or differs from the leader's is rejected and left intact until it is moved away",
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, b] = await withBackup(nodes)
+    await fill(a, 5)
+    await leave(a, b)
+    const kept = filesOf(b)
+    await a.administration.purgeContext('default')
+    await fill(a, 2)
+    await comeBack(a)
+    t.match(await refusal(a), {
+      title: 'b has rejected its preserved event store of default',
+      meaning: /is ahead of .* has 5 events, but the leader has 2/,
+      remedy: /Move \/events\/default out/
+    })
+    await fill(a, 5)
+    const restarted = await nodes.restart('b')
+    t.match(await refusal(restarted), { meaning: /differs from the leader's store/ })
+    t.ok(filesOf(b) === kept, 'the files are unchanged')
+    await b.disk.fs.rename('/events/default', '/elsewhere')
+    await until('b has the events of the leader', () => lastToken(restarted) === 6)
+  }
+)
 
-t.test('a context comes back with all confirmed events, without the node that confirmed them', async t => {
+t.test('a context is restored with all acknowledged events, even without its former leader', async t => {
   const nodes = nodesOf(t)
   const a = await nodes.start('a')
   await a.administration.initialise([])
@@ -186,9 +200,9 @@ t.test('a context comes back with all confirmed events, without the node that co
       dcbContext
     })
   await create(names)
-  await until('all nodes know how to preserve', () => a.cluster.admin.featureVersion > 1)
+  await until('all nodes support preserved stores', () => a.cluster.admin.featureVersion > 1)
   await nodes.append()
-  await until('all have the first event', () => names.every(name => lastToken(nodes.node(name)) >= 0))
+  await until('all nodes have the first event', () => names.every(name => lastToken(nodes.node(name)) >= 0))
   nodes.crash('d')
   const last = await nodes.append()
   const [leader, follower] =
@@ -206,15 +220,15 @@ t.test('a context comes back with all confirmed events, without the node that co
   await until('the new context has all members', () => nodes.isSettled)
   const next = await nodes.append()
   t.ok(next > last)
-  await until('all have all events', () => names.every(name => lastToken(nodes.node(name)) >= next))
+  await until('all nodes have all events', () => names.every(name => lastToken(nodes.node(name)) >= next))
 })
 
-t.test('a power cut at any step of the deletion or the return loses nothing', async t => {
+t.test('a power loss at any step of deleting or restoring a context loses nothing', async t => {
   const stride = process.env.CI_FULL === '1' ? 1 : 3
   for (let step = 1, isCut = true; isCut; step += stride) {
     const nodes = nodesOf(t)
     let [a] = (await nodes.form('a')) as [MemoryNode]
-    await until('the node knows how to preserve', () => a.cluster.admin.featureVersion > 1)
+    await until('the node supports preserved stores', () => a.cluster.admin.featureVersion > 1)
     await fill(a, 4)
     const snapshots = a.eventStore.get('default').feature(snapshotFeature)
     await snapshots.append(event('order-0', 0))
@@ -227,11 +241,11 @@ t.test('a power cut at any step of the deletion or the return loses nothing', as
     const cutAt = fs.operations + step
     fs.stopAfter(step)
     void deleteAndCreate(a).catch(() => {})
-    await until('the power is cut, or the context is back', () => fs.operations >= cutAt || isBack(a))
+    await until('the power is cut or the context is restored', () => fs.operations >= cutAt || isBack(a))
     isCut = fs.operations >= cutAt
     a = await nodes.restart('a')
     await deleteAndCreate(a)
-    await until(`the context is back after a cut at step ${step}`, () => isBack(a))
+    await until(`the context is restored after a power loss at step ${step}`, () => isBack(a))
     const store = a.eventStore.get('default')
     const found = await Promise.all(
       ['order-0', 'order-7'].map(id => store.feature(snapshotFeature).list(id, 0, 9, 0))
@@ -259,12 +273,12 @@ t.test('a store that cannot be preserved yet keeps its data, and is preserved la
   disk.fs.injectFault(undefined)
   await preserved(a)
   await deleteAndCreate(a)
-  await until('the events are back', () => lastToken(a) === 1)
+  await until('the events are restored', () => lastToken(a) === 1)
   const snapshots = await a.eventStore.get('default').feature(snapshotFeature).list('order-0', 0, 9, 0)
-  t.equal(snapshots.length, 1, 'so is what only the log had')
+  t.equal(snapshots.length, 1, 'the snapshot that was only in the log is restored too')
 })
 
-t.test('the state is removed only after an fsync of the manifest that an earlier attempt wrote', async t => {
+t.test('the state is removed only after an fsync of the manifest written by an earlier attempt', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await fill(a, 2)
@@ -280,7 +294,7 @@ t.test('the state is removed only after an fsync of the manifest that an earlier
   t.equal(syncs, 2)
 })
 
-t.test('a store is taken up only with its label, by which a later deletion finds it', async t => {
+t.test('a store is adopted only once its label is written, so that a later deletion can find it', async t => {
   const nodes = nodesOf(t)
   let [a] = (await nodes.form('a')) as [MemoryNode]
   await fill(a, 2)
@@ -293,17 +307,17 @@ t.test('a store is taken up only with its label, by which a later deletion finds
     return new StorageFullError('ENOSPC')
   })
   await a.administration.createContext({ context: 'default' }).catch(() => {})
-  await until('the label is refused', () => refused > 0)
+  await until('writing the label has failed', () => refused > 0)
   await a.administration.deleteContext('default', KEEP).catch(() => {})
   await a.eventStore.checkpointer.run()
   nodes.crash('a')
   disk.fs.injectFault(undefined)
   a = await nodes.start('a', disk)
   await a.administration.createContext({ context: 'default' })
-  await until('the events are back', () => lastToken(a) === 1)
+  await until('the events are restored', () => lastToken(a) === 1)
 })
 
-t.test('a SECONDARY brings back the only copy of old events, also after interruptions', async t => {
+t.test('a SECONDARY restores the only copy of old events, even after interruptions', async t => {
   const roles = { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' }
   const tiered = await TieredNodes.form(t, roles)
   const { admin, nodes } = tiered
@@ -342,7 +356,7 @@ t.test('a SECONDARY brings back the only copy of old events, also after interrup
   t.same(await eventually(() => tiered.read('b')), range(0, 35))
 })
 
-t.test('a longer log on a node that was no primary any more does not begin the context', async t => {
+t.test('a longer log on a node that was no longer a primary is not used to seed the context', async t => {
   const lengths: Record<string, number> = { primary: 5, backup: 5, superseded: 9 }
   const names = Object.keys(lengths)
   const preserved = [{ name: 'orders', contextId: 1, dcb: false, primaries: ['primary'] }]
@@ -358,22 +372,25 @@ t.test('a longer log on a node that was no primary any more does not begin the c
   t.same((await storeSelector.fieldsFor('orders', false)).firstStore?.nodes, ['backup', 'primary'])
 })
 
-t.test('a DCB context that was deleted before it took up its store comes back as one', async t => {
-  const preserved = [{ name: 'seats', contextId: 2, dcb: true, primaries: ['a'] }]
-  const metadata = new ClusterMetadata({ nodes: [{ name: 'a' }], preserved })
-  const store = { contextId: 1, dcb: false, logEnd: { term: 1, index: 5 } }
-  const storeSelector = new InitialStoreSelector({
-    node: 'a',
-    metadata: () => metadata,
-    connected: () => [],
-    clock: virtualTime,
-    query: async (_, { contextId }) => (contextId === 2 ? { store } : {})
-  })
-  await t.rejects(storeSelector.fieldsFor('seats', false), /belongs to a DCB context/)
-  t.equal((await storeSelector.fieldsFor('seats', true)).firstStore?.contextId, 1)
-})
+t.test(
+  'a DCB context that was deleted before it adopted its store must be recreated as a DCB context',
+  async t => {
+    const preserved = [{ name: 'seats', contextId: 2, dcb: true, primaries: ['a'] }]
+    const metadata = new ClusterMetadata({ nodes: [{ name: 'a' }], preserved })
+    const store = { contextId: 1, dcb: false, logEnd: { term: 1, index: 5 } }
+    const storeSelector = new InitialStoreSelector({
+      node: 'a',
+      metadata: () => metadata,
+      connected: () => [],
+      clock: virtualTime,
+      query: async (_, { contextId }) => (contextId === 2 ? { store } : {})
+    })
+    await t.rejects(storeSelector.fieldsFor('seats', false), /belongs to a DCB context/)
+    t.equal((await storeSelector.fieldsFor('seats', true)).firstStore?.contextId, 1)
+  }
+)
 
-/** Node a is the only voter, so that no call meets an election. */
+/** Forms a cluster with b as a backup. Node a is the only voter, so that no call is interrupted by an election. */
 async function withBackup(nodes: MemoryNodes): Promise<[MemoryNode, MemoryNode]> {
   const [a] = await nodes.form('a')
   const b = await nodes.start('b')
@@ -400,7 +417,7 @@ function preserved({ name, disk }: MemoryNode): Promise<void> {
   return until(`${name} has preserved its store`, () => disk.fs.exists('/events/default/preserved/manifest'))
 }
 
-/** Takes the steps that are still missing. */
+/** Deletes and recreates `default`, skipping any step that has already happened. */
 async function deleteAndCreate({ administration, cluster }: MemoryNode): Promise<void> {
   const id = () => cluster.admin.metadata.find('default')?.contextId
   if (id() === 1) await administration.deleteContext('default', KEEP)
@@ -411,7 +428,7 @@ function isBack({ eventStore }: MemoryNode): boolean {
   return eventStore.has('default') && eventStore.get('default').options.contextId === 2
 }
 
-/** Three of these events fill a segment. */
+/** Appends `count` large events, three of which fill a segment. */
 async function fill(node: MemoryNode, count: number): Promise<void> {
   const store = node.eventStore.get('default')
   for (let i = 0; i < count; i++)
@@ -431,6 +448,6 @@ function filesOf({ disk: { fs } }: MemoryNode): string {
 
 async function refusal({ administration }: MemoryNode) {
   const find = () => administration.health().findings.find(({ title }) => title.includes('has rejected'))
-  await until('the health report has the refusal', () => find() !== undefined)
+  await until('the health report shows the rejection', () => find() !== undefined)
   return find()
 }

@@ -14,7 +14,7 @@ function callFromOldCluster(node: MemoryNode): void {
     listener({ node: 'b', address: { host: 'b', port: 8224 }, cluster: 'old', target: node.name })
 }
 
-t.test('a node that crashes while it gives up its founding is as new', async t => {
+t.test('a node that crashes while abandoning a provisional bootstrap restarts as a new node', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await until('the context is idle', () => a.eventStore.get('default').state.featureVersion >= 3)
@@ -23,10 +23,14 @@ t.test('a node that crashes while it gives up its founding is as new', async t =
   callFromOldCluster(a)
   await until('a is leaving', () => a.cluster.admin.membershipState?.kind === 'leaving')
   const { cluster } = await nodes.restart('a')
-  t.equal(cluster.admin.membershipState, undefined, 'autocluster does nothing on a node that has left')
+  t.equal(
+    cluster.admin.membershipState,
+    undefined,
+    'the node has no membership state, so autocluster still applies to it'
+  )
 })
 
-t.test('a resolver that is out of order does not prove that the peers are absent', async t => {
+t.test('a DNS failure does not prove that the peers are absent', async t => {
   const a = await nodesOf(t).start('a')
   const guard = new BootstrapGuard({
     ...(a.cluster.bootstrapGuard as unknown as { options: ConstructorParameters<typeof BootstrapGuard>[0] })

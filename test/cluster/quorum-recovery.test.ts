@@ -9,21 +9,24 @@ import { DELETING_AT_ONCE, eventually, range, TieredNodes } from './retention/ti
 
 const ORDERS = { context: 'orders' }
 
-t.test('nothing is given up while there is a majority, or on another node than was shown', async t => {
-  const { nodes, a } = await shop(t)
-  const { quorumRecovery } = a.cluster
-  await t.rejects(quorumRecovery.preview({}), /_admin still has a quorum/)
-  await eventually(() => assert.rejects(quorumRecovery.preview(ORDERS), /orders still has a quorum/))
-  await t.rejects(quorumRecovery.preview({ context: 'none' }), /Context none does not exist/)
-  for (const name of ['b', 'c']) nodes.crash(name)
-  await t.rejects(
-    quorumRecovery.recover({ ...(await previewOf(a, ORDERS)), ...ORDERS, node: 'b', by: 'me' }),
-    /names a different node or cluster/
-  )
-  t.same(quorumRecovery.records, [])
-})
+t.test(
+  'recovery is rejected while there is a quorum, or on a node other than the one in the preview',
+  async t => {
+    const { nodes, a } = await shop(t)
+    const { quorumRecovery } = a.cluster
+    await t.rejects(quorumRecovery.preview({}), /_admin still has a quorum/)
+    await eventually(() => assert.rejects(quorumRecovery.preview(ORDERS), /orders still has a quorum/))
+    await t.rejects(quorumRecovery.preview({ context: 'none' }), /Context none does not exist/)
+    for (const name of ['b', 'c']) nodes.crash(name)
+    await t.rejects(
+      quorumRecovery.recover({ ...(await previewOf(a, ORDERS)), ...ORDERS, node: 'b', by: 'me' }),
+      /names a different node or cluster/
+    )
+    t.same(quorumRecovery.records, [])
+  }
+)
 
-t.test('two old copies that return together never run, and keep their event files', async t => {
+t.test('two old replicas that return together never run, and keep their event files', async t => {
   const { nodes, a } = await shop(t)
   const { filter } = nodes.network
   nodes.network.filter = (from, to) => from !== 'a' && to !== 'a'
@@ -45,7 +48,11 @@ t.test('two old copies that return together never run, and keep their event file
 
   nodes.network.streamFilter = () => false
   const old = [await nodes.start('b', ofB), await nodes.start('c', ofC)]
-  for (const { eventStore } of old) t.notOk(eventStore.has('orders'), 'even before _admin has told them')
+  for (const { eventStore } of old)
+    t.notOk(
+      eventStore.has('orders'),
+      'the replica stays closed even before the node learns of the recovery from _admin'
+    )
   nodes.network.filter = filter
   nodes.network.streamFilter = () => true
   for (const node of old) {
@@ -56,7 +63,11 @@ t.test('two old copies that return together never run, and keep their event file
       .members.find(member => member.node === node.name)!
     const { fs } = node.disk
     const file = fs.paths.find(path => path.startsWith(`/events/_quarantine/orders.member-${id}/0`))!
-    t.equal(fs.contentOf(file).length, bytes, 'with the event that a lacks, and that only the journal had')
+    t.equal(
+      fs.contentOf(file).length,
+      bytes,
+      'the quarantined file includes the event that a lacks and that was only in the journal'
+    )
     t.equal(
       await filesDigest(node.eventStore, 'orders', token + 1),
       await filesDigest(a.eventStore, 'orders', token + 1)
@@ -68,7 +79,7 @@ t.test('two old copies that return together never run, and keep their event file
   t.same(nodes.fatals, [])
 })
 
-t.test('an old node that was unregistered meanwhile keeps its event files too', async t => {
+t.test('an old node that was unregistered in the meantime also keeps its event files', async t => {
   const { nodes, a } = await shop(t)
   const [disk] = ['b', 'c'].map(name => nodes.crash(name))
   for (const context of ['orders', 'stock']) await previewOf(a, { context })
@@ -83,33 +94,36 @@ t.test('an old node that was unregistered meanwhile keeps its event files too', 
   ])
 })
 
-t.test('a backup that has more is named, and continues a whole replication group', async t => {
-  const { nodes, a } = await shop(t, ['PASSIVE_BACKUP', 'PASSIVE_BACKUP', 'PRIMARY'])
-  const scope = { replicationGroup: 'shop' }
-  const b = nodes.node('b')
-  nodes.network.filter = (from, to) => from !== 'c' || to !== 'a'
-  nodes.network.streamFilter = () => false
-  const token = await nodes.append('orders')
-  await has(b, 'orders', token)
-  nodes.crash('c')
-  t.match((await previewOf(a, scope)).warnings.join(), /b has more data for orders/)
-  await recover(b, scope)
-  t.equal(await nodes.append('orders'), token + 1)
-  await nodes.append('stock')
-  await until('the other backup has made way', () => !a.eventStore.has('orders'))
-  t.match(a.administration.groups().at(-1), { name: 'shop', contexts: ['orders', 'stock'] })
+t.test(
+  'the preview names a backup that has more data, which can then recover a whole replication group',
+  async t => {
+    const { nodes, a } = await shop(t, ['PASSIVE_BACKUP', 'PASSIVE_BACKUP', 'PRIMARY'])
+    const scope = { replicationGroup: 'shop' }
+    const b = nodes.node('b')
+    nodes.network.filter = (from, to) => from !== 'c' || to !== 'a'
+    nodes.network.streamFilter = () => false
+    const token = await nodes.append('orders')
+    await has(b, 'orders', token)
+    nodes.crash('c')
+    t.match((await previewOf(a, scope)).warnings.join(), /b has more data for orders/)
+    await recover(b, scope)
+    t.equal(await nodes.append('orders'), token + 1)
+    await nodes.append('stock')
+    await until('the other backup has closed its replica', () => !a.eventStore.has('orders'))
+    t.match(a.administration.groups().at(-1), { name: 'shop', contexts: ['orders', 'stock'] })
 
-  const { metadata } = a.cluster.admin
-  const member = metadata.find('orders')!.continued!.dropped[0]!
-  const rival = metadata.check({
-    kind: 'continueContexts',
-    group: 'shop',
-    node: 'a',
-    member,
-    recovery: metadata.recoveries[0]!
-  })
-  t.equal(rival?.code, 'AXONIQ-2107', 'a second survivor is refused')
-})
+    const { metadata } = a.cluster.admin
+    const member = metadata.find('orders')!.continued!.dropped[0]!
+    const rival = metadata.check({
+      kind: 'continueContexts',
+      group: 'shop',
+      node: 'a',
+      member,
+      recovery: metadata.recoveries[0]!
+    })
+    t.equal(rival?.code, 'AXONIQ-2107', 'a second survivor is rejected')
+  }
+)
 
 for (const [what, scope] of [
   ['context', ORDERS],
@@ -126,7 +140,7 @@ for (const [what, scope] of [
     return { nodes, b, token: b.eventStore.get('orders').lastToken() }
   }
 
-  t.test(`a node without its journal continues a ${what}`, async t => {
+  t.test(`a node without its journal can recover a ${what}`, async t => {
     const { nodes, token } = await formed(t)
     const disk = nodes.crash('b')
     for (const name of await disk.fs.list('/log')) await disk.fs.remove(`/log/${name}`)
@@ -139,7 +153,7 @@ for (const [what, scope] of [
     t.equal(await nodes.append('orders'), token + 2)
   })
 
-  t.test(`a start finishes the recovery of a ${what} that a crash has interrupted`, async t => {
+  t.test(`startup completes the recovery of a ${what} that was interrupted by a crash`, async t => {
     const { nodes } =
       what === 'cluster' ? await formed(t) : await shop(t, ['MESSAGING_ONLY', 'PRIMARY', 'PRIMARY'])
     if (what === 'context') nodes.crash('c')
@@ -157,7 +171,7 @@ for (const [what, scope] of [
 
 for (const survivor of ['a', 's'])
   t.test(
-    `old events survive if ${survivor === 's' ? 'the SECONDARY' : 'a PRIMARY that has dropped them'} continues`,
+    `old events survive a recovery on ${survivor === 's' ? 'the SECONDARY' : 'a PRIMARY that has offloaded them'}`,
     async t => {
       const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
       const { nodes } = tiered
@@ -174,12 +188,12 @@ for (const survivor of ['a', 's'])
       t.same(
         Object.keys(tiered.admin.contexts()[1]!.metaData),
         ['event.retention-time'],
-        'nothing will be deleted'
+        'deletion by age is turned off'
       )
       if (survivor === 'a') {
         const { fs } = nodes.node('s').disk
         const aside = () => fs.paths.filter(path => /_quarantine.*\.events$/.test(path)).sort()
-        await until('s has set its files aside', () => aside().length === 3)
+        await until('s has quarantined its files', () => aside().length === 3)
         const disk = nodes.crash('a')
         for (const path of aside().slice(0, 2)) {
           const stub = await disk.fs.open(path.replace(/_quarantine\/|\.member-\d+/g, ''), 'write')
@@ -193,25 +207,28 @@ for (const survivor of ['a', 's'])
     }
   )
 
-t.test('nodes that were only cut off end when they reach the survivor, and remember it', async t => {
-  const nodes = nodesOf(t)
-  const [a] = await nodes.form('a', 'b', 'c')
-  for (const name of ['b', 'c']) await checkpointed(nodes.node(name), 0)
-  const [ofB, ofC] = ['b', 'c'].map(name => nodes.crash(name))
-  await recover(a!, {})
-  nodes.links.reachesOtherClusters = false
-  await nodes.start('b', ofB)
-  await nodes.start('c', ofC)
-  nodes.links.reachesOtherClusters = true
-  for (const name of ['b', 'c'])
-    await until(`${name} ends`, () =>
-      nodes.fatals.some(text => text.startsWith(name) && text.includes('a has recovered'))
-    )
-  nodes.crash('a')
-  await t.rejects(nodes.restart('b'), /must not run with its old state/)
-})
+t.test(
+  'nodes that were only partitioned exit when they reach the survivor, and refuse to start again',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a] = await nodes.form('a', 'b', 'c')
+    for (const name of ['b', 'c']) await checkpointed(nodes.node(name), 0)
+    const [ofB, ofC] = ['b', 'c'].map(name => nodes.crash(name))
+    await recover(a!, {})
+    nodes.links.reachesOtherClusters = false
+    await nodes.start('b', ofB)
+    await nodes.start('c', ofC)
+    nodes.links.reachesOtherClusters = true
+    for (const name of ['b', 'c'])
+      await until(`${name} exits`, () =>
+        nodes.fatals.some(text => text.startsWith(name) && text.includes('a has recovered'))
+      )
+    nodes.crash('a')
+    await t.rejects(nodes.restart('b'), /must not run with its old state/)
+  }
+)
 
-t.test('recoveries of contexts displace each other, and never the name of a lost cluster', async t => {
+t.test('records of context recoveries evict older ones, but never the record of a lost cluster', async t => {
   const node = (await nodesOf(t).start('a')).describe()
   const metadata = new ClusterMetadata()
   const recovery = { atMs: 0, by: 'me', contexts: [{ name: 'default', lastToken: 0 }] }
@@ -228,7 +245,10 @@ t.test('recoveries of contexts displace each other, and never the name of a lost
   t.match(metadata.recoveries, [{ lostCluster: 'lost' }, { atMs: 2 }])
 })
 
-/** Only a is in `_admin`. The nodes a, b and c have these roles for `orders` and `stock`, and all have checkpointed an event of each. */
+/**
+ * Forms a cluster in which only a is in `_admin`. Nodes a, b and c have the given roles for `orders` and `stock`, and those that store
+ * events have checkpointed one event of each.
+ */
 async function shop(
   t: Test,
   roles = ['PRIMARY', 'PRIMARY', 'PRIMARY']
@@ -237,7 +257,7 @@ async function shop(
   const [a] = (await nodes.form('a')) as [MemoryNode]
   for (const name of ['b', 'c']) await join(await nodes.start(name), a, [])
   const members = ['a', 'b', 'c'].map((node, i) => ({ node, role: roles[i]! }))
-  await until('all know the newest rules', () =>
+  await until('all nodes use the newest feature version', () =>
     members.every(
       ({ node }) => nodes.node(node).cluster.admin.featureVersion === a.cluster.admin.featureVersionMax
     )
@@ -261,7 +281,7 @@ function has({ name, eventStore }: MemoryNode, context: string, token: number) {
   return until(`${name} has token ${token} of ${context}`, () => eventStore.knownHead(context) > token)
 }
 
-/** A leader needs a moment to notice that its majority is gone. */
+/** Previews a recovery, retrying because a leader takes a moment to notice that it has lost its quorum. */
 async function previewOf({ cluster: { quorumRecovery } }: MemoryNode, scope: RecoveryScope) {
   return eventually(() => quorumRecovery.preview(scope))
 }
@@ -270,7 +290,7 @@ async function recover(node: MemoryNode, scope: RecoveryScope) {
   return node.cluster.quorumRecovery.recover({ ...(await previewOf(node, scope)), ...scope, by: 'me' })
 }
 
-/** Begins a recovery, which hangs before it changes the members of this group. */
+/** Starts a recovery, and makes it hang just before it changes the members of this group. */
 function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promise<void> {
   const forceSingleMember = node.consensus.forceSingleMember.bind(node.consensus)
   return new Promise((resolve, reject) => {
@@ -280,7 +300,7 @@ function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promi
   })
 }
 
-t.test('a SECONDARY that is added again takes back the old events that it has set aside', async t => {
+t.test('a SECONDARY that is added again reclaims its old events from quarantine', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
   await tiered.fill(25)
   await tiered.admin.updateContext('orders', DELETING_AT_ONCE)

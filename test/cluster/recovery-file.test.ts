@@ -13,7 +13,7 @@ const NODES = ['a', 'b'].map((name, i) => ({
   member: i + 1
 }))
 
-t.test('each mistake in recovery.json is named', async t => {
+t.test('each mistake in recovery.json gets a specific error', async t => {
   for (const [text, words] of [
     ['[{', /^Cannot apply recovery.json: it is not valid JSON/],
     ['{}', /must be an array/],
@@ -33,7 +33,7 @@ t.test('each mistake in recovery.json is named', async t => {
   )
 })
 
-t.test('a file that was carried out still fits', async t => {
+t.test('a file that has already been applied is still valid', async t => {
   const places = new RecoveryFile('', '[{"name":"a","oldName":"former"}]').addressesOf(NODES)
   t.same([...places], [[1, { name: 'a', internalHost: 'a', internalPort: 8224 }]])
 })

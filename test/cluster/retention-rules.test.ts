@@ -11,7 +11,7 @@ import type { GroupRole } from '../../src/consensus/index.js'
 
 const EVER = Number.POSITIVE_INFINITY
 
-t.test('only both properties together delete a last copy', async t => {
+t.test('deleting the last copy requires both properties', async t => {
   const retentionMs = (time: string, deletes: string, hasSecondary = false) =>
     retentionPolicy({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: deletes }, hasSecondary, 7).retentionMs
   t.same(
@@ -25,7 +25,7 @@ t.test('only both properties together delete a last copy', async t => {
   )
 })
 
-t.test('a time that deletes last copies needs a unit in every item', async t => {
+t.test('a retention time that deletes the last copy needs a unit on every item', async t => {
   for (const time of ['90', '+90', '0', '30d,60', '1,5d']) {
     const properties = { [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'yes' }
     t.throws(() => checkProperties(properties), /with a unit/, time)
@@ -34,8 +34,11 @@ t.test('a time that deletes last copies needs a unit in every item', async t => 
       deletes: false,
       configError: /with a unit/
     })
-    t.doesNotThrow(() => checkProperties({ [RETENTION_TIME]: time }), 'the time alone only offloads')
-    t.doesNotThrow(() => checkProperties({ team: 'x' }, properties), 'a stored one blocks no other change')
+    t.doesNotThrow(() => checkProperties({ [RETENTION_TIME]: time }), 'a retention time alone only offloads')
+    t.doesNotThrow(
+      () => checkProperties({ team: 'x' }, properties),
+      'a stored invalid value does not block other changes'
+    )
     t.doesNotThrow(() => checkProperties({ [DELETES_LAST_COPY]: 'false' }, properties))
   }
   for (const time of ['90d', '90ms', 'P90D', '7d, 83d', ''])
@@ -48,7 +51,7 @@ t.test('a time that deletes last copies needs a unit in every item', async t => 
   t.throws(() => checkProperties({ 'event.deleted-events': 'skip' }), /fail or ignore/)
 })
 
-t.test('known properties must be readable, and others are named as unread', async t => {
+t.test('known properties must be valid, and others are reported as ignored', async t => {
   for (const value of ['soon', '-1d', '6M', '1y', ' ', '1.5d'])
     t.throws(() => checkProperties({ [RETENTION_TIME]: value }), /must be a duration/, value)
   t.throws(() => checkProperties({ [DELETES_LAST_COPY]: 'sure' }), /true or false/)
@@ -57,7 +60,7 @@ t.test('known properties must be readable, and others are named as unread', asyn
   t.same(ignoredProperties(properties), ['constructor', 'event.segment-size'])
 })
 
-t.test('a member is needed until others have its old events', async t => {
+t.test('a member is needed until other members have its old events', async t => {
   const member = (id: number, role: GroupRole) => ({ id, node: `node-${id}`, role, priority: 0 })
   const desired = [member(1, 'PRIMARY'), member(2, 'PRIMARY'), member(3, 'SECONDARY')]
   const has = (id: number, from: number, more: Partial<ReplicaInventory> = {}): ReplicaInventory => ({
@@ -70,17 +73,32 @@ t.test('a member is needed until others have its old events', async t => {
     ...more
   })
   const cases: [string, GroupRole, ReplicaInventory[], boolean][] = [
-    ['the primaries have all', 'SECONDARY', [has(1, 0), has(2, 0)], false],
+    ['the primaries have all events', 'SECONDARY', [has(1, 0), has(2, 0)], false],
     ['one primary is still fetching', 'SECONDARY', [has(1, 0), has(2, 10)], true],
     ['a primary does not know of the change', 'SECONDARY', [has(1, 0), has(2, 0, { revision: 4 })], true],
-    ['another SECONDARY has all', 'SECONDARY', [has(1, 30), has(3, 0)], false],
-    ['it does not know of the change', 'SECONDARY', [has(1, 30), has(3, 0, { revision: 4 })], true],
-    ['it is behind', 'SECONDARY', [has(1, 30), has(3, 0, { expiredBefore: 0, ranges: [[0, 20]] })], true],
-    ['it has missed a transformation', 'SECONDARY', [has(1, 30, { transformations: 1 }), has(3, 0)], true],
-    ['only a member that leaves has all', 'SECONDARY', [has(8, 0)], true],
-    ['it has lost the same events', 'SECONDARY', [has(1, 30), has(9, 30)], false],
+    ['another SECONDARY has all events', 'SECONDARY', [has(1, 30), has(3, 0)], false],
+    [
+      'the other SECONDARY does not know of the change',
+      'SECONDARY',
+      [has(1, 30), has(3, 0, { revision: 4 })],
+      true
+    ],
+    [
+      'the other SECONDARY is behind',
+      'SECONDARY',
+      [has(1, 30), has(3, 0, { expiredBefore: 0, ranges: [[0, 20]] })],
+      true
+    ],
+    [
+      'the other SECONDARY has missed a transformation',
+      'SECONDARY',
+      [has(1, 30, { transformations: 1 }), has(3, 0)],
+      true
+    ],
+    ['only another leaving member has all events', 'SECONDARY', [has(8, 0)], true],
+    ['the leaving member lacks the same events', 'SECONDARY', [has(1, 30), has(9, 30)], false],
     ['the events are deleted', 'SECONDARY', [has(1, 30, { firstToken: 30 })], false],
-    ['a silent backup may have the last copy', 'PASSIVE_BACKUP', [has(1, 30)], true],
+    ['an unreachable backup may have the last copy', 'PASSIVE_BACKUP', [has(1, 30)], true],
     ['a primary has the last copy', 'PRIMARY', [has(1, 30), has(9, 20)], true],
     ['a dead primary is replaced', 'PRIMARY', [has(1, 30)], false]
   ]

@@ -7,14 +7,14 @@ import { eventually } from './retention/tiered-nodes.js'
 const KEEP = { preserveEventStore: true }
 const MANIFEST = '/events/orders/preserved/manifest'
 
-t.test('a new member keeps its copy if it crashes right after it was added', async t => {
+t.test('a new member keeps its replica if it crashes right after being added', async t => {
   const { nodes, a, b } = await ordersOnB(t)
   const token = await nodes.append()
   await b.eventStore.checkpointer.stop()
-  // A further entry of _admin would store the commit index.
+  // Stop a, because any further entry in _admin would persist the commit index.
   a.cluster.stop()
   await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
-  await until('b has an empty copy', () => b.eventStore.has('default'))
+  await until('b has an empty replica', () => b.eventStore.has('default'))
   const { metadata } = a.cluster.admin
   const record = metadata.find('default')!
   const member = metadata.membersOf(record).at(-1)!
@@ -23,24 +23,24 @@ t.test('a new member keeps its copy if it crashes right after it was added', asy
   t.ok((await restartCutOff(nodes)).eventStore.has('default'))
 })
 
-t.test('a preserved store survives crashes right after its deletion and its return', async t => {
+t.test('a preserved store survives crashes right after its context is deleted and recreated', async t => {
   const { nodes, a, b } = await ordersOnB(t, { isWritten: false })
   await a.administration.deleteContext('orders', KEEP)
   await until('b has removed orders', () => b.cluster.admin.metadata.find('orders') === undefined)
   await b.cluster.admin.reconciled()
   const second = await restartCutOff(nodes)
-  t.notOk(second.eventStore.has('orders'), 'the context is not founded again on its preserved files')
+  t.notOk(second.eventStore.has('orders'), 'the context is not bootstrapped again over its preserved files')
   t.ok(await b.disk.fs.exists(MANIFEST))
 
   await second.eventStore.checkpointer.stop()
   second.cluster.changes.send = async () => {}
   await eventually(() => createOrders(a))
-  await until('the event is back', () => second.eventStore.knownHead('orders') > 0)
+  await until('the event is restored', () => second.eventStore.knownHead('orders') > 0)
   const third = await restartCutOff(nodes)
-  await until('the event is back again', () => third.eventStore.knownHead('orders') > 0)
+  await until('the event is restored again', () => third.eventStore.knownHead('orders') > 0)
 })
 
-t.test('the old disk of a node that was started empty by mistake keeps the only copy', async t => {
+t.test('the old disk of a node that was mistakenly started empty keeps the only copy', async t => {
   const { nodes, a } = await ordersOnB(t)
   const disk = nodes.crash('b')
   await join(await nodes.start('b'), a, [])
@@ -56,7 +56,7 @@ t.test('the old disk of a node that was started empty by mistake keeps the only 
 
 for (const preserveEventStore of [true, false])
   t.test(
-    `a node that missed a deletion and its own removal obeys preserve=${preserveEventStore}`,
+    `a node that missed both a deletion and its own removal honours preserve=${preserveEventStore}`,
     async t => {
       const { nodes, a } = await ordersOnB(t)
       const disk = nodes.crash('b')
@@ -65,7 +65,7 @@ for (const preserveEventStore of [true, false])
       await nodes.settled()
       await startAndLeave(nodes, disk)
       const { quarantine } = nodes.node('b').cluster
-      await until('b has learned of the order', async () => {
+      await until('b has learned of the deletion', async () => {
         const [entry] = await quarantine.list()
         return entry === undefined || /preserved/.test(entry.keptBecause)
       })
@@ -73,7 +73,7 @@ for (const preserveEventStore of [true, false])
     }
   )
 
-t.test('a store that could not be preserved is not forgotten with a transfer of _admin', async t => {
+t.test('a store that could not be preserved is not forgotten after a state transfer of _admin', async t => {
   const { nodes, a, b } = await ordersOnB(t)
   const { fs } = b.disk
   fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
@@ -82,7 +82,7 @@ t.test('a store that could not be preserved is not forgotten with a transfer of 
   nodes.network.filter = () => false
   await a.administration.updateContext('default', { owner: 'me' })
   const index = a.cluster.admin.appliedIndex
-  await until('a has dropped its log', async () => {
+  await until('a has compacted its log', async () => {
     await a.eventStore.checkpointer.releaseLog()
     return a.journal.firstIndex(ADMIN_GROUP) > index
   })
@@ -93,13 +93,18 @@ t.test('a store that could not be preserved is not forgotten with a transfer of 
   t.same(nodes.fatals, [])
 })
 
-/** Only a votes in `_admin`, and only b has `orders`, with one event. Unless `isWritten`, no checkpoint contains it. */
+/**
+ * Forms a cluster in which only a votes in `_admin`, and only b has `orders`, with one event. The event is checkpointed only if
+ * `isWritten`.
+ */
 async function ordersOnB(t: Test, { isWritten = true } = {}) {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   const b = await nodes.start('b')
   await join(b, a, [])
-  await until('both know how to preserve', () => [a, b].every(node => node.cluster.admin.featureVersion > 1))
+  await until('both nodes support preserved stores', () =>
+    [a, b].every(node => node.cluster.admin.featureVersion > 1)
+  )
   await createOrders(a)
   await nodes.settled()
   await checkpointed(b, ADMIN_GROUP)
@@ -113,7 +118,7 @@ function createOrders(a: MemoryNode): Promise<void> {
   return a.administration.createContext({ context: 'orders', roles: [{ node: 'b', role: 'PRIMARY' }] })
 }
 
-/** Starts b while no leader can repeat the last change to it. */
+/** Restarts b while it is partitioned, so that no leader can replicate the last change to it again. */
 async function restartCutOff(nodes: MemoryNodes): Promise<MemoryNode> {
   nodes.network.filter = () => false
   const b = await nodes.restart('b')

@@ -4,25 +4,28 @@ import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
 
 const MESSAGES = 3
 
-t.test('a survivor continues although it has no events of one of its contexts yet', async t => {
-  const nodes = nodesOf(t)
-  const [a, b] = await nodes.form('a', 'b')
-  await nodes.append()
-  await a!.administration.createContext({ context: 'orders', roles: [{ node: 'a', role: 'PRIMARY' }] })
-  await nodes.settled()
-  nodes.network.streamFilter = () => false
-  await a!.administration.setMember('orders', { node: 'b', role: 'PRIMARY' })
-  const { group } = a!.cluster.admin.metadata.find('orders')!
-  await until('b waits for orders', () => b!.consensus.status(group) !== undefined)
-  await checkpointed(b!, 0)
-  const lost = b!.administration.cluster!
-  nodes.crash('a')
-  const alone = await nodes.start('b', nodes.crash('b'), lost)
-  await nodes.append()
-  t.not(alone.administration.cluster, lost)
-  await alone.administration.purgeContext('orders')
-  t.equal(await nodes.append('orders'), 0, 'a purged context begins anew')
-})
+t.test(
+  'a survivor can recover even if it has not yet received the events of one of its contexts',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a, b] = await nodes.form('a', 'b')
+    await nodes.append()
+    await a!.administration.createContext({ context: 'orders', roles: [{ node: 'a', role: 'PRIMARY' }] })
+    await nodes.settled()
+    nodes.network.streamFilter = () => false
+    await a!.administration.setMember('orders', { node: 'b', role: 'PRIMARY' })
+    const { group } = a!.cluster.admin.metadata.find('orders')!
+    await until('b waits for orders', () => b!.consensus.status(group) !== undefined)
+    await checkpointed(b!, 0)
+    const lost = b!.administration.cluster!
+    nodes.crash('a')
+    const alone = await nodes.start('b', nodes.crash('b'), lost)
+    await nodes.append()
+    t.not(alone.administration.cluster, lost)
+    await alone.administration.purgeContext('orders')
+    t.equal(await nodes.append('orders'), 0, 'a purged context starts empty')
+  }
+)
 
 t.test('a survivor that restarts accepts nothing from its former cluster', async t => {
   const nodes = nodesOf(t)
@@ -32,19 +35,19 @@ t.test('a survivor that restarts accepts nothing from its former cluster', async
   const lost = a!.administration.cluster!
   const [ofA, ofB, ofC] = ['a', 'b', 'c'].map(name => nodes.crash(name))
   await nodes.start('a', ofA, lost)
-  // The other nodes were not lost after all, and do not find out what has happened.
+  // The other nodes were not lost after all, and never learn of the recovery.
   nodes.links.reachesOtherClusters = false
   const b = await nodes.start('b', ofB)
   const c = await nodes.start('c', ofC)
-  await until('b and c go on', () => ['b', 'c'].includes(b.consensus.leaderOf(0) ?? ''))
+  await until('b and c have elected a leader', () => ['b', 'c'].includes(b.consensus.leaderOf(0) ?? ''))
 
-  // A large event store opens slowly, and the group of _admin runs before that.
+  // Simulate a large event store that opens slowly, so that the _admin group runs first.
   const gate = new Gate()
   const disk = nodes.crash('a')
   const list = disk.fs.list.bind(disk.fs)
   disk.fs.list = path => (path.startsWith('/events') ? gate.opened.then(() => list(path)) : list(path))
   const starting = nodes.start('a', disk)
-  await until('the group of _admin runs on a', () => nodes.node('a').consensus.status(0) !== undefined)
+  await until('the _admin group is running on a', () => nodes.node('a').consensus.status(0) !== undefined)
   const { sent } = nodes.network
   const before = sent.length
   const toA = () => sent.slice(before).filter(({ from, to }) => from !== 'a' && to === 'a')
@@ -58,7 +61,7 @@ t.test('a survivor that restarts accepts nothing from its former cluster', async
   }
 })
 
-t.test('the beginning of the name of the lost cluster is not enough to continue alone', async t => {
+t.test('quorum-loss recovery requires the full id of the lost cluster, not a prefix', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b')
   await checkpointed(a!, 0)
@@ -89,10 +92,13 @@ t.test('a survivor that starts slowly never connects to its former cluster', asy
     setCluster(cluster)
   }
   const { admin } = survivor.cluster
-  await until('it has recorded its new description', () =>
+  await until('the survivor has recorded its new description', () =>
     admin.metadata.nodes.some(({ tags }) => tags.zone !== undefined)
   )
-  t.notOk(clusters.includes(lost), 'the other nodes would learn that they are removed, and delete their data')
+  t.notOk(
+    clusters.includes(lost),
+    'otherwise the other nodes would learn that they were removed, and delete their data'
+  )
   gate.open()
   await starting
   for (const node of [a!, survivor]) t.equal(node.eventStore.get('default').lastToken(), token)

@@ -27,14 +27,14 @@ const TEMPLATE = `axoniq.axonserver:
 const read = (text: string) =>
   readTemplate('t.yml', text, { name: 'a', internalHost: 'a', internalPort: 8224 })
 
-t.test('a template forms its cluster in any order of joining, and its export forms the same one', async t => {
+t.test('a template forms its cluster in any join order, and its export forms the same cluster', async t => {
   const form = async (text: string, order: string[]) => {
     const nodes = nodesOf(t)
     const a = await nodes.start('a')
     await (a.administration as ClusterAdministration).applyTemplate((await read(text))!.template)
     for (const name of order) await join(await nodes.start(name), a, [])
     await nodes.settled()
-    await until('the founder has handed the context over', () => !a.eventStore.has('orders'))
+    await until('the first node has handed over the context', () => !a.eventStore.has('orders'))
     await t.rejects(clusterTemplate(nodes.node('c').administration), /c is not a member of _admin/)
     const { access } = a.cluster.admin.metadata
     const result = {
@@ -57,7 +57,7 @@ t.test('a template forms its cluster in any order of joining, and its export for
   t.equal((await form(exported, ['b', 'c'])).exported, exported)
 })
 
-t.test('a mistake is named with its line and key', async t => {
+t.test('an error in a template is reported with its line and key', async t => {
   for (const [right, wrong, words] of [
     ['first: a', 'frist: a', /t.yml, line 3, .*\.frist: unknown key; expected one of/],
     ['first: a', 'first:', /line 3, .*first: a value is required/],

@@ -2,7 +2,7 @@ import t from 'tap'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
 
 t.test(
-  'a node that is added, removed and added again before its group knows about it gets the events',
+  'a node that is added, removed and added again before its group notices still gets the events',
   async t => {
     const nodes = nodesOf(t)
     const [a] = await nodes.form('a')

@@ -8,18 +8,20 @@ import { ServerProcess } from '../../support/server-process.js'
 import { shippedServer } from '../../support/shipped-server.js'
 import type { Namespaces } from '../processes/namespaces.js'
 
-/** How an operator starts a node. The test adds no settings of its own. */
+/** A node's configuration as an operator would write it. The test adds no settings of its own. */
 export interface Deployed {
-  /** Number of the network namespace, which stands for a machine, a container or a pod. */
+  /** Index of the network namespace that represents the node's machine, container or pod. */
   readonly machine: number
-  /** Host name of that machine. When absent, the host name of this machine. */
+  /** Host name inside the namespace. Defaults to the real host name. */
   readonly hostname?: string
-  /** `axonserver.properties`; `_.` is short for `axoniq.axonserver.`. */
+  /** Contents of `axonserver.properties`. The prefix `_.` is short for `axoniq.axonserver.`. */
   readonly properties?: Readonly<Record<string, string | number>>
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** Nodes in network namespaces, with the ports and names from their property files. Each keeps its directory over restarts. */
+/**
+ * Runs nodes in network namespaces, with the ports and names from their properties files. Each node keeps its directory across restarts.
+ */
 export class DeployedNodes {
   readonly #directories = new Map<string, string>()
   readonly #servers = new Map<string, ServerProcess>()
@@ -27,7 +29,7 @@ export class DeployedNodes {
 
   constructor(
     private readonly namespaces: Namespaces,
-    /** Where the directories of the nodes are. */
+    /** Parent of the nodes' working directories. */
     private readonly folder = tmpdir()
   ) {}
 
@@ -52,7 +54,7 @@ export class DeployedNodes {
     return server
   }
 
-  /** Working directory of the node. */
+  /** Returns the node's working directory, creating it on first use. */
   directory(name: string): string {
     const known = this.#directories.get(name)
     if (known !== undefined) return known
@@ -65,7 +67,7 @@ export class DeployedNodes {
     return this.#servers.get(name)!
   }
 
-  /** Address of the port for clients, as this process reaches it. */
+  /** Returns the node's gRPC address as seen from this process. */
   address(name: string): string {
     return `${this.#host(name)}:${this.server(name).grpcPort}`
   }
@@ -82,23 +84,23 @@ export class DeployedNodes {
     return allSettled(this.url(name))
   }
 
-  /** Runs a `myelin` command against a node. Throws when it fails. */
+  /** Runs a `myelin` command from this process against a node, and returns its output. Throws if it fails. */
   async run(name: string, ...args: string[]): Promise<string> {
     const { exitCode, output, errors } = await runMyelin([...args, '-S', this.url(name)])
-    if (exitCode !== 0) throw new Error(`${args.join(' ')} ended with ${exitCode}: ${errors}`)
+    if (exitCode !== 0) throw new Error(`${args.join(' ')} exited with ${exitCode}: ${errors}`)
     return output
   }
 
-  /** Runs a `myelin` command on the machine of the node, in the directory of the node. */
+  /** Runs a `myelin` command on the node's machine, in the node's working directory, and returns its output. Throws if it fails. */
   async type(name: string, ...args: string[]): Promise<string> {
     const prefix = this.namespaces.prefix(this.#machines.get(name)!)
     const command = [...prefix, process.execPath, shippedServer(), ...args]
     const { code, output } = await run(command, { cwd: this.directory(name), deadlineMs: 60_000 })
-    if (code !== 0) throw new Error(`${args.join(' ')} ended with ${code}: ${output}`)
+    if (code !== 0) throw new Error(`${args.join(' ')} exited with ${code}: ${output}`)
     return output
   }
 
-  /** Runs an application on that machine. Resolves with the address to which each of these servers has sent it. */
+  /** Runs `quicktest.js` on a machine. Returns the address to which each of the given servers directed it. */
   async quicktest(machine: number, ...args: string[]): Promise<string[]> {
     const script = join(repository, 'dist/test/cluster/deployments/quicktest.js')
     const command = [...this.namespaces.prefix(machine), process.execPath, script, ...args]

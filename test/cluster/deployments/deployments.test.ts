@@ -8,8 +8,8 @@ import { Namespaces } from '../processes/namespaces.js'
 import { type Deployed, DeployedNodes } from './deployed-nodes.js'
 
 /**
- * Starts published deployment examples of Axon Server with their own property files, environment, ports and host names. Their settings for
- * access control and TLS are left out.
+ * Runs Axon Server's published deployment examples with their own properties files, environment variables, ports and host names. The access
+ * control and TLS settings are omitted.
  */
 const MACHINES = 14
 const refusal = Namespaces.refusal()
@@ -18,7 +18,7 @@ else {
   const namespaces = Namespaces.create(MACHINES)
   t.teardown(() => namespaces.remove())
   let machines = 0
-  /** Deployments run at the same time, each on machines of its own. */
+  /** Defines a deployment test. These run concurrently, so each gets its own machines. */
   const deployment = (
     claim: string,
     count: number,
@@ -33,7 +33,7 @@ else {
   }
   t.jobs = 2
 
-  deployment('one node starts without any property', 1, async (t, nodes, [machine]) => {
+  deployment('a single node starts without any properties', 1, async (t, nodes, [machine]) => {
     const node = { machine: machine! }
     const server = await nodes.start('node', node)
     t.same(await nodes.contexts('node'), [])
@@ -41,7 +41,7 @@ else {
     const pidFile = join(nodes.directory('node'), 'AxonIQ.pid')
     t.equal(readFileSync(pidFile, 'utf8').trim(), `${server.pid}@${hostname()}`)
     t.equal(await server.stop('SIGTERM', 20_000), 0)
-    t.notOk(existsSync(pidFile), 'the PID file is removed at the end, because scripts wait for that')
+    t.notOk(existsSync(pidFile), 'the PID file is removed on exit, because scripts wait for that')
 
     await nodes.start('node', { ...node, env: { AXONIQ_AXONSERVER_STANDALONE: 'true' } })
     await append(nodes, 'node')
@@ -52,12 +52,12 @@ else {
     const names = ['node-1', 'node-2', 'node-3']
     const node = (number: number, contexts = '_admin') => localNode(machine!, number, contexts)
     await Promise.all([3, 2, 1].map(number => nodes.start(`node-${number}`, node(number))))
-    await until('all have joined', async () => {
+    await until('all nodes have joined', async () => {
       const [admin] = await nodes.contexts('node-1')
       return admin?.roles.length === 3
     })
     await nodes.settled('node-1')
-    t.same(membersOf(await nodes.contexts('node-2')), { _admin: names }, 'no other context')
+    t.same(membersOf(await nodes.contexts('node-2')), { _admin: names }, 'there is no other context')
     await t.rejects(append(nodes, 'node-3'), /AXONIQ-1302/)
     const list = await nodes.run('node-3', 'cluster')
     for (const number of [1, 2, 3])
@@ -80,7 +80,7 @@ else {
     const leader = (await nodes.contexts('node-4')).find(({ context }) => context === 'default')!.leader!
     await nodes.server(leader).stop('SIGKILL')
     const other = names.find(name => name !== leader)!
-    await until('another node leads', async () => {
+    await until('another node is leader', async () => {
       const found = (await nodes.contexts(other)).find(({ context }) => context === 'default')
       return found?.leader !== null && found?.leader !== leader
     })
@@ -90,11 +90,11 @@ else {
     t.same(
       Object.keys(membersOf(await nodes.contexts(leader))),
       ['_admin', 'default'],
-      'autocluster has no effect on a node that is in a cluster'
+      'autocluster has no effect on a node that is already in a cluster'
     )
   })
 
-  deployment('a fourth node can be a backup, or take messages only', 1, async (t, nodes, [machine]) => {
+  deployment('a fourth node can be a backup or a messaging-only node', 1, async (t, nodes, [machine]) => {
     const names = ['node-1', 'node-2', 'node-3']
     const start = (number: number) => {
       const { properties } = localNode(machine!, number, '_admin,default')
@@ -105,7 +105,7 @@ else {
       })
     }
     await Promise.all([1, 2, 3].map(start))
-    await until('all have joined', async () => {
+    await until('all nodes have joined', async () => {
       const contexts = await nodes.contexts('node-1')
       return contexts.length === 2 && contexts.every(({ roles }) => roles.length === 3)
     })
@@ -126,10 +126,10 @@ else {
     await t.rejects(
       append(nodes, 'node-1'),
       /AXONIQ-10003/,
-      'nothing is confirmed without the only active backup'
+      'no append is acknowledged while the only active backup is down'
     )
     await nodes.start('node-4', fourth)
-    await until('appends go on', () =>
+    await until('appends resume', () =>
       append(nodes, 'node-1').then(
         () => true,
         () => false
@@ -142,7 +142,8 @@ else {
     await Promise.all(names.map(name => nodes.server(name).stop('SIGKILL')))
     await Promise.all([nodes.start('node-4', fourth), ...[2, 3, 1].map(start)])
     await until('the backup has all events', async () => (await lastStored(nodes, 'node-4')) === last)
-    for (const { leader } of await nodes.contexts('node-1')) t.not(leader, 'node-4', 'a backup never leads')
+    for (const { leader } of await nodes.contexts('node-1'))
+      t.not(leader, 'node-4', 'a backup never becomes leader')
 
     await setRole('MESSAGING_ONLY')
     await until(
@@ -150,12 +151,16 @@ else {
       () => !existsSync(join(nodes.directory('node-4'), 'data/default'))
     )
     const told = await nodes.quicktest(machine!, '--tag=place=far', 'localhost', 'localhost:8127')
-    t.same(told, ['localhost:8127', 'localhost:8127'], 'the application is sent to the node with its tag')
+    t.same(
+      told,
+      ['localhost:8127', 'localhost:8127'],
+      'the application is directed to the node with a matching tag'
+    )
     t.notOk(existsSync(join(nodes.directory('node-4'), 'data/default')))
   })
 
   deployment(
-    'containers with published ports form a cluster, and read variables in lower case',
+    'containers with published ports and lowercase environment variables form a cluster',
     1,
     async (t, nodes, [machine]) => {
       const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
@@ -180,14 +185,14 @@ else {
       t.same(
         membersOf(await nodes.contexts('axonserver-3')),
         { _admin: names, default: names },
-        'names are those of the internal hosts'
+        'node names default to the internal host names'
       )
       const told = await nodes.quicktest(machine!, 'localhost:8124', 'localhost:8125', 'localhost:8126')
       for (const address of told) t.match(address, /^localhost:812[456]$/)
     }
   )
 
-  deployment('containers that have only host names form a cluster', 3, async (t, nodes, machines) => {
+  deployment('containers configured with only host names form a cluster', 3, async (t, nodes, machines) => {
     const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
     const hosts = new Map(names.map((name, i) => [name, namespaces.address(machines[i]!)]))
     for (const machine of machines) namespaces.setHosts(machine, hosts)
@@ -202,12 +207,12 @@ else {
     await formed(nodes, names)
     t.same(membersOf(await nodes.contexts('axonserver-2')), { _admin: names, default: names })
     for (const name of names)
-      t.notMatch(nodes.server(name).output, / ERROR /, 'starting at the same time logs no error')
+      t.notMatch(nodes.server(name).output, / ERROR /, 'starting simultaneously logs no errors')
     const told = await nodes.quicktest(machines[1]!, ...names)
     for (const address of told) t.match(address, /^axonserver-[123]:8124$/)
   })
 
-  deployment('a stateful set grows from one pod to three', 3, async (t, nodes, machines) => {
+  deployment('a StatefulSet scales from one pod to three', 3, async (t, nodes, machines) => {
     const domain = 'axonserver.running-ee.svc.cluster.local'
     const names = ['axonserver-0', 'axonserver-1', 'axonserver-2']
     const hosts = new Map<string, string>()
@@ -229,7 +234,11 @@ else {
         },
         env: { AXONIQ_LICENSE: '/axonserver/license/axoniq.license' }
       })
-      t.equal((await fetch(`${nodes.url(name)}/actuator/info`)).status, 200, `${name} is ready by itself`)
+      t.equal(
+        (await fetch(`${nodes.url(name)}/actuator/info`)).status,
+        200,
+        `${name} is ready without its peers`
+      )
       hosts.set(`${name}.${domain}`, namespaces.address(machine))
       resolveAll()
     }
@@ -250,7 +259,7 @@ else {
   })
 
   deployment(
-    'a stateful set for each node forms a cluster, and an unreplaced placeholder is reported',
+    'one StatefulSet per node forms a cluster, and an unresolved placeholder is reported',
     4,
     async (t, nodes, machines) => {
       const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
@@ -287,7 +296,7 @@ else {
       await append(nodes, 'axonserver-1')
       place([machines[0]!, machines[1]!, machines[3]!])
       await start('axonserver-3', machines[3]!)
-      await until('the new pod continues as the old member', async () => {
+      await until('the new pod resumes as the existing member', async () => {
         const list = await nodes.run('axonserver-1', 'cluster')
         return list.match(/^axonserver-\d .*\*$/gm)?.length === 3
       })
@@ -297,7 +306,7 @@ else {
   )
 }
 
-/** Properties as the start script of the example writes them. */
+/** Returns the properties that the example's start script writes. */
 function localNode(machine: number, number: number, contexts?: string): Deployed {
   return {
     machine,
@@ -312,16 +321,16 @@ function localNode(machine: number, number: number, contexts?: string): Deployed
   }
 }
 
-/** Resolves when `_admin` and `default` have these members. */
+/** Waits until `_admin` and `default` have these members. */
 async function formed(nodes: DeployedNodes, names: readonly string[]): Promise<void> {
-  await until('all have joined', async () => {
+  await until('all nodes have joined', async () => {
     const contexts = await nodes.contexts(names[0]!)
     return contexts.length === 2 && contexts.every(({ roles }) => roles.length === names.length)
   })
   await Promise.all(names.map(name => nodes.settled(name)))
 }
 
-/** Primaries by context. */
+/** Returns the sorted names of the primaries of each context. */
 function membersOf(contexts: Awaited<ReturnType<DeployedNodes['contexts']>>): Record<string, string[]> {
   return Object.fromEntries(
     contexts.map(({ context, roles }) => [
@@ -344,7 +353,7 @@ async function append(nodes: DeployedNodes, name: string, count = 1): Promise<vo
   }
 }
 
-/** Resolves with the last token. */
+/** Appends `count` events in batches of 1,000, and returns the last token. */
 async function appendMany(nodes: DeployedNodes, name: string, count: number): Promise<number> {
   const client = new EventClient(nodes.address(name))
   try {
@@ -355,7 +364,7 @@ async function appendMany(nodes: DeployedNodes, name: string, count: number): Pr
   }
 }
 
-/** Token of the last event that is stored on the node itself. */
+/** Returns the token of the last event in the node's local replica, or -1 if there is none. */
 async function lastStored(nodes: DeployedNodes, name: string): Promise<number> {
   const response = await fetch(`${nodes.url(name)}/actuator/health`)
   const health = (await response.json()) as {

@@ -25,7 +25,7 @@ else {
       new Map(Object.entries(hosts).map(([name, other]) => [name, namespaces.address(other)]))
     )
 
-  t.test('clients get the external name and port of a node, other nodes use the internal ones', async t => {
+  t.test("clients use a node's external name and port, and peers use the internal ones", async t => {
     const nodes = new DeployedNodes(namespaces)
     t.teardown(() => nodes.remove())
     const client = 3
@@ -82,19 +82,19 @@ else {
       ]
     ] as const) {
       const start = nodes.start('archive', { ...archive, properties: { ...named, ...change } })
-      await t.rejects(start, words, `refused: ${Object.keys(change)}`)
+      await t.rejects(start, words, `refuses to start with a changed ${Object.keys(change)}`)
     }
     await nodes.start('archive', {
       ...archive,
       properties: { ...named, '_.hostname': 'shop', '_.port': 9125 }
     })
-    await until('the other nodes know the new address for clients', async () => {
+    await until('the other nodes know the new client address', async () => {
       const list = await nodes.run('unnamed', 'cluster')
       return /archive\s.*shop\.public.*9125/.test(list)
     })
   })
 
-  t.test('a node without peers takes over the new host name of its container', async t => {
+  t.test('a node without peers adopts the new host name of its container', async t => {
     const nodes = new DeployedNodes(namespaces)
     t.teardown(() => nodes.remove())
     const machine = 4
@@ -105,10 +105,14 @@ else {
       const client = new EventClient(nodes.address('node'))
       await client.append('a', i, 1)
       // The application below appends one event as well.
-      t.equal(await client.lastToken(), 2 * i, 'the events are there, and the next one is taken at once')
+      t.equal(
+        await client.lastToken(),
+        2 * i,
+        'the earlier events survive, and the next append is accepted immediately'
+      )
       client.close()
       t.same(await nodes.quicktest(machine, 'localhost'), [`${hostname}:8124`])
-      await until('the lists have the new name', async () => {
+      await until('the context list shows the new name', async () => {
         const contexts = await nodes.contexts('node')
         return contexts.length === 2 && contexts.every(({ leader }) => leader === hostname)
       })

@@ -2,15 +2,15 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** Creates certificates as the scripts of the published examples do: with only a common name. */
+/** As in the scripts of the published examples, certificates identify their host only by common name. */
 const SUBJECT = '/C=NL/ST=Utrecht/L=Utrecht/O=Example'
 
-/** `line` is split at spaces, so absolute paths go into `more`. */
+/** Runs openssl. `line` is split at spaces, so pass absolute paths in `more`. */
 function openssl(cwd: string, line: string, ...more: string[]): void {
   execFileSync('openssl', [...line.split(' '), ...more], { cwd, stdio: 'pipe' })
 }
 
-/** Writes `tls.crt` and `tls.key`. */
+/** Writes a self-signed certificate to `tls.crt` and its key to `tls.key`. */
 export function selfSigned(directory: string, host: string): void {
   openssl(
     directory,
@@ -19,12 +19,13 @@ export function selfSigned(directory: string, host: string): void {
   openssl(directory, 'x509 -req -days 365 -in tls.csr -signkey tls.key -out tls.crt')
 }
 
+/** Writes the key and the root certificate of a certificate authority. */
 export function authority(directory: string, file: string, name: string): void {
   openssl(
     directory,
     `req -new -newkey rsa:2048 -nodes -keyout ${file}.key -out ${file}.csr -subj ${SUBJECT}/CN=${name}`
   )
-  // Without this extension, a current OpenSSL makes a version 3 root that may not sign certificates.
+  // Without this extension, recent OpenSSL versions create a version 3 root that is not allowed to sign certificates.
   writeFileSync(join(directory, `${file}.ext`), 'basicConstraints=critical,CA:TRUE\n')
   openssl(
     directory,
@@ -32,7 +33,7 @@ export function authority(directory: string, file: string, name: string): void {
   )
 }
 
-/** Writes a key, a certificate and a key store. */
+/** Writes a key, a certificate signed by `ca`, and a PKCS#12 key store. */
 export function signed(directory: string, host: string, ca: string, file: string): void {
   openssl(
     directory,

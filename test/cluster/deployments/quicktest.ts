@@ -6,9 +6,10 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { WellBehavedClient } from '../../hostile/support/well-behaved-client.js'
 
 /**
- * `quicktest.js [--tag=NAME=VALUE] [--token=TOKEN] [--ca=FILE] [--cert=FILE --key=FILE] HOST[:PORT]...` is an application that asks each
- * server where to connect. It connects to that address, sends a command, appends and reads. Prints the address that each server gave, one
- * per line.
+ * Usage: `quicktest.js [--tag=NAME=VALUE] [--token=TOKEN] [--ca=FILE] [--cert=FILE --key=FILE] HOST[:PORT]...`
+ *
+ * Asks each server which node to connect to, then sends a command, appends and reads through that node. Prints the address that each server
+ * returned, one per line.
  */
 const PORT = 8124
 const args = process.argv.slice(2)

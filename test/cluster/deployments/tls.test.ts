@@ -10,8 +10,8 @@ import { DeployedNodes } from './deployed-nodes.js'
 import { authority, keyStore, selfSigned, signed } from './openssl.js'
 
 /**
- * Starts published deployment examples of Axon Server with TLS and access control, with their own property files. Certificates are made by
- * openssl with the options of their scripts: version 1, with only a common name.
+ * Runs Axon Server's published deployment examples for TLS and access control with their own properties files. Certificates are created
+ * with the same openssl options as in the examples' scripts: X.509 version 1, with only a common name.
  */
 const MACHINES = 9
 const refusal = Namespaces.refusal() ?? missingProgram('openssl')
@@ -29,60 +29,67 @@ else {
     return { folder, nodes }
   }
 
-  t.test('one node serves a self-signed certificate and its renewal', { timeout: 120_000 }, async t => {
-    const { nodes } = deploy(t)
-    const machine = 0
-    namespaces.setHosts(machine, new Map([['axonserver.localdomain', '127.0.0.1']]))
-    const directory = nodes.directory('node')
-    selfSigned(directory, 'axonserver.megacorp.com')
-    await nodes.start('node', {
-      machine,
-      properties: {
-        'logging.file': './axonserver.log',
-        'logging.file.max-history': 10,
-        'logging.file.max-size': '10MB',
-        '_.accesscontrol.enabled': 'true',
-        '_.accesscontrol.token': 'the-token-of-the-applications',
-        '_.accesscontrol.admin-token': 'the-token-of-administrators',
-        '_.name': 'axonserver',
-        '_.hostname': 'axonserver',
-        '_.domain': 'localdomain',
-        'server.ssl.certificate': 'tls.crt',
-        'server.ssl.certificate-private-key': 'tls.key',
-        'server.ssl.key-store-password': 'axonserver',
-        'security.require-ssl': 'true',
-        '_.ssl.enabled': 'true',
-        '_.ssl.cert-chain-file': 'tls.crt',
-        '_.ssl.private-key-file': 'tls.key'
-      },
-      env: { AXONIQ_AXONSERVER_STANDALONE: 'true', MYELIN_TLS_CHECKINTERVAL: '200ms' }
-    })
-    const server = nodes.server('node')
-    t.match(server.output, /for axonserver\.megacorp\.com, but this node advertises axonserver\.localdomain/)
-    t.match(await nodes.type('node', 'contexts', '-s', '-i'), /^default /m)
-    const application = ['--token=the-token-of-the-applications', `--ca=${directory}/tls.crt`]
-    await t.rejects(nodes.quicktest(machine, ...application, 'axonserver.localdomain'), /UNAVAILABLE/)
+  t.test(
+    'a single node serves a self-signed certificate and picks up its renewal',
+    { timeout: 120_000 },
+    async t => {
+      const { nodes } = deploy(t)
+      const machine = 0
+      namespaces.setHosts(machine, new Map([['axonserver.localdomain', '127.0.0.1']]))
+      const directory = nodes.directory('node')
+      selfSigned(directory, 'axonserver.megacorp.com')
+      await nodes.start('node', {
+        machine,
+        properties: {
+          'logging.file': './axonserver.log',
+          'logging.file.max-history': 10,
+          'logging.file.max-size': '10MB',
+          '_.accesscontrol.enabled': 'true',
+          '_.accesscontrol.token': 'the-token-of-the-applications',
+          '_.accesscontrol.admin-token': 'the-token-of-administrators',
+          '_.name': 'axonserver',
+          '_.hostname': 'axonserver',
+          '_.domain': 'localdomain',
+          'server.ssl.certificate': 'tls.crt',
+          'server.ssl.certificate-private-key': 'tls.key',
+          'server.ssl.key-store-password': 'axonserver',
+          'security.require-ssl': 'true',
+          '_.ssl.enabled': 'true',
+          '_.ssl.cert-chain-file': 'tls.crt',
+          '_.ssl.private-key-file': 'tls.key'
+        },
+        env: { AXONIQ_AXONSERVER_STANDALONE: 'true', MYELIN_TLS_CHECKINTERVAL: '200ms' }
+      })
+      const server = nodes.server('node')
+      t.match(
+        server.output,
+        /for axonserver\.megacorp\.com, but this node advertises axonserver\.localdomain/
+      )
+      t.match(await nodes.type('node', 'contexts', '-s', '-i'), /^default /m)
+      const application = ['--token=the-token-of-the-applications', `--ca=${directory}/tls.crt`]
+      await t.rejects(nodes.quicktest(machine, ...application, 'axonserver.localdomain'), /UNAVAILABLE/)
 
-    selfSigned(directory, 'axonserver.localdomain')
-    await until(
-      'the new certificate is served',
-      () => server.output.match(/reloaded certificates/g)?.length === 3
-    )
-    t.same(await nodes.quicktest(machine, ...application, 'axonserver.localdomain'), [
-      'axonserver.localdomain:8124'
-    ])
-    t.match(
-      await nodes.type(
-        'node',
-        'contexts',
-        '-S',
-        'https://axonserver.localdomain:8024',
-        '--cacert',
-        'tls.crt'
-      ),
-      /^default /m
-    )
-  })
+      selfSigned(directory, 'axonserver.localdomain')
+      await until(
+        'the new certificate is served',
+        () => server.output.match(/reloaded certificates/g)?.length === 3
+      )
+      t.same(await nodes.quicktest(machine, ...application, 'axonserver.localdomain'), [
+        'axonserver.localdomain:8124'
+      ])
+      t.match(
+        await nodes.type(
+          'node',
+          'contexts',
+          '-S',
+          'https://axonserver.localdomain:8024',
+          '--cacert',
+          'tls.crt'
+        ),
+        /^default /m
+      )
+    }
+  )
 
   t.test('nodes join once their certificates match their host names', { timeout: 180_000 }, async t => {
     const { folder, nodes } = deploy(t)
@@ -119,18 +126,18 @@ else {
     const have = (list: readonly ListedContext[], members: number) =>
       list.length === 2 &&
       list.every(({ roles, changePending }) => roles.length === members && !changePending)
-    await until('the first has its contexts, alone', async () => have(await contexts(), 1))
+    await until('the first node is the only member of its contexts', async () => have(await contexts(), 1))
 
     await Promise.all(names.slice(1).map(name => nodes.server(name).stop()))
     await Promise.all([start(2, 'megacorp.com'), start(3, 'megacorp.com')])
-    await until('all have joined', async () => have(await contexts(), 3))
+    await until('all nodes have joined', async () => have(await contexts(), 3))
     const registered = ['register-user', '-u', 'admin', '-p', 'test', '-r', 'ADMIN']
     const secure = ['-S', 'https://axonserver-1.megacorp.com:8024', '--cacert', '../rootCA.crt']
     await nodes.type('axonserver-1', ...registered, ...secure)
     t.match(await nodes.type('axonserver-1', 'users', ...secure), /^admin/m)
   })
 
-  t.test('a cluster of stateful sets serves a renewed certificate', { timeout: 180_000 }, async t => {
+  t.test('a cluster of StatefulSets serves a renewed certificate', { timeout: 180_000 }, async t => {
     const { folder, nodes } = deploy(t)
     const domain = 'running-ee.svc.cluster.local'
     const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
@@ -176,7 +183,7 @@ else {
     }
     await Promise.all(names.map(start))
     const url = `https://axonserver-1.${domain}:8024`
-    await until('all have joined', async () => {
+    await until('all nodes have joined', async () => {
       const list = JSON.parse(await nodes.type('axonserver-1', 'contexts', '-i', '-S', url, '-o', 'json'))
       return (
         list.length === 2 &&
@@ -186,7 +193,7 @@ else {
     await t.rejects(
       nodes.type('axonserver-1', 'contexts', '-i', '-S', `https://axonserver-2.${domain}:8024`),
       /AXONIQ-1000.* Pass a token with -t/,
-      'the token of one machine is not sent to another'
+      'the local system token is not sent to another machine'
     )
     const token = 'a-token-of-their-own'
     const register = ['register-application', '-a', 'quicktester', '-T', token, '-r', 'USE_CONTEXT@default']
@@ -204,11 +211,11 @@ else {
 
     issueFor('axonserver-3')
     const renewed = () => nodes.server('axonserver-3').output.match(/reloaded certificates/g)?.length === 3
-    await until('the new leaf is served', renewed)
+    await until('the new certificate is served', renewed)
     t.equal((await quicktest()).length, 3)
   })
 
-  t.test('nodes can require certificates from clients and nodes', { timeout: 180_000 }, async t => {
+  t.test('nodes can require mTLS from both clients and peers', { timeout: 180_000 }, async t => {
     const { folder, nodes } = deploy(t)
     const machine = 5
     const domain = 'megacorp.com'
@@ -237,7 +244,7 @@ else {
       const list = await nodes.type('axonserver-1', 'contexts', ...server, ...identity, '-o', 'json')
       return (JSON.parse(list) as ListedContext[]).map(({ roles }) => roles.length)
     }
-    await until('all have joined', async () => String(await members()) === '3,3')
+    await until('all nodes have joined', async () => String(await members()) === '3,3')
     await t.rejects(nodes.type('axonserver-1', 'contexts', ...server), /specify one with --cert and --key/)
 
     const register = [
@@ -267,50 +274,63 @@ else {
     t.same(await members(), [3, 3], 'no other node has joined')
   })
 
-  t.test('one pod works with a key store and tokens from properties', { timeout: 120_000 }, async t => {
-    const { nodes } = deploy(t)
-    const [machine, other] = [6, 7]
-    const domain = 'running-se.svc.cluster.local'
-    const host = `axonserver.${domain}`
-    const address = namespaces.address(machine)
-    for (const one of [machine, other]) namespaces.setHosts(one, new Map([[host, address]]))
-    const ssl = join(nodes.directory('axonserver'), 'ssl')
-    mkdirSync(ssl)
-    selfSigned(ssl, host)
-    keyStore(ssl, 'tls')
-    await nodes.start('axonserver', {
-      machine,
-      hostname: 'axonserver-0',
-      properties: {
-        '_.domain': domain,
-        '_.accesscontrol.enabled': 'true',
-        '_.accesscontrol.token': 'the-token-of-the-applications',
-        '_.accesscontrol.admin-token': 'the-token-of-administrators',
-        '_.standalone': 'true',
-        'server.ssl.key-store-type': 'PKCS12',
-        'server.ssl.key-store': 'ssl/tls.p12',
-        'server.ssl.key-store-password': 'axonserver',
-        'server.ssl.key-alias': 'axonserver',
-        'security.require-ssl': 'true',
-        '_.ssl.enabled': 'true',
-        '_.ssl.cert-chain-file': 'ssl/tls.crt',
-        '_.ssl.private-key-file': 'ssl/tls.key'
-      },
-      env: { AXONIQ_AXONSERVER_NAME: 'axonserver', AXONIQ_AXONSERVER_HOSTNAME: 'axonserver' }
-    })
-    t.equal(await probe(`https://${address}:8024/actuator/info`), 200)
-    await t.rejects(fetch(`http://${address}:8024/actuator/info`), 'without TLS there is no answer')
+  t.test(
+    'a single pod works with a key store and with tokens set in properties',
+    { timeout: 120_000 },
+    async t => {
+      const { nodes } = deploy(t)
+      const [machine, other] = [6, 7]
+      const domain = 'running-se.svc.cluster.local'
+      const host = `axonserver.${domain}`
+      const address = namespaces.address(machine)
+      for (const one of [machine, other]) namespaces.setHosts(one, new Map([[host, address]]))
+      const ssl = join(nodes.directory('axonserver'), 'ssl')
+      mkdirSync(ssl)
+      selfSigned(ssl, host)
+      keyStore(ssl, 'tls')
+      await nodes.start('axonserver', {
+        machine,
+        hostname: 'axonserver-0',
+        properties: {
+          '_.domain': domain,
+          '_.accesscontrol.enabled': 'true',
+          '_.accesscontrol.token': 'the-token-of-the-applications',
+          '_.accesscontrol.admin-token': 'the-token-of-administrators',
+          '_.standalone': 'true',
+          'server.ssl.key-store-type': 'PKCS12',
+          'server.ssl.key-store': 'ssl/tls.p12',
+          'server.ssl.key-store-password': 'axonserver',
+          'server.ssl.key-alias': 'axonserver',
+          'security.require-ssl': 'true',
+          '_.ssl.enabled': 'true',
+          '_.ssl.cert-chain-file': 'ssl/tls.crt',
+          '_.ssl.private-key-file': 'ssl/tls.key'
+        },
+        env: { AXONIQ_AXONSERVER_NAME: 'axonserver', AXONIQ_AXONSERVER_HOSTNAME: 'axonserver' }
+      })
+      t.equal(await probe(`https://${address}:8024/actuator/info`), 200)
+      await t.rejects(fetch(`http://${address}:8024/actuator/info`), 'plain HTTP gets no response')
 
-    const application = ['--token=the-token-of-the-applications', `--ca=${ssl}/tls.crt`]
-    t.same(await nodes.quicktest(other, ...application, host), [`${host}:8124`])
-    await t.rejects(nodes.quicktest(other, `--ca=${ssl}/tls.crt`, host), /AXONIQ-1000/)
-    const users = (token: string) =>
-      nodes.type('axonserver', 'users', '-S', `https://${host}:8024`, '--cacert', 'ssl/tls.crt', '-t', token)
-    t.match(await users('the-token-of-administrators'), /^Name/)
-    await t.rejects(users('the-token-of-the-applications'), /AXONIQ-1001/)
-  })
+      const application = ['--token=the-token-of-the-applications', `--ca=${ssl}/tls.crt`]
+      t.same(await nodes.quicktest(other, ...application, host), [`${host}:8124`])
+      await t.rejects(nodes.quicktest(other, `--ca=${ssl}/tls.crt`, host), /AXONIQ-1000/)
+      const users = (token: string) =>
+        nodes.type(
+          'axonserver',
+          'users',
+          '-S',
+          `https://${host}:8024`,
+          '--cacert',
+          'ssl/tls.crt',
+          '-t',
+          token
+        )
+      t.match(await users('the-token-of-administrators'), /^Name/)
+      await t.rejects(users('the-token-of-the-applications'), /AXONIQ-1001/)
+    }
+  )
 
-  t.test('one pod accepts a short application token with a warning', { timeout: 120_000 }, async t => {
+  t.test('a single pod accepts a short application token with a warning', { timeout: 120_000 }, async t => {
     const { nodes } = deploy(t)
     const machine = 8
     namespaces.setHosts(machine, new Map([['axonserver-0', namespaces.address(machine)]]))
@@ -335,7 +355,7 @@ else {
   })
 }
 
-/** Properties as the start script of the example writes them. */
+/** Returns the properties that the example's start script writes. */
 function localNode(number: number, domain: string): Readonly<Record<string, string | number>> {
   const name = `axonserver-${number}`
   const host = `${name}.${domain}`
@@ -364,7 +384,7 @@ function localNode(number: number, domain: string): Readonly<Record<string, stri
   }
 }
 
-/** HTTP status of a probe as Kubernetes sends it: the probe accepts any certificate. */
+/** Sends a probe as Kubernetes does, accepting any certificate, and returns the HTTP status. */
 function probe(url: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const sent = request(url, { rejectUnauthorized: false }, response => {

@@ -3,7 +3,7 @@ import { checkpointed, type MemoryNodes, nodesOf, until } from '../memory/memory
 
 const MISSING = /\/events\/default is missing or empty.* mount it and restart this node/
 
-/** Restarts a node without the volume that has its event files. */
+/** Restarts a node without the volume that holds its event files. */
 async function restartWithoutEvents(nodes: MemoryNodes, name: string) {
   const node = nodes.node(name)
   await until(`${name} has the event`, () => node.eventStore.knownHead('default') === 1)
@@ -13,7 +13,7 @@ async function restartWithoutEvents(nodes: MemoryNodes, name: string) {
   return nodes.start(name, disk)
 }
 
-t.test('a single node without its volume says so, and advises no quorum-loss recovery', async t => {
+t.test('a single node reports its missing volume, and does not advise quorum-loss recovery', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a')
   await nodes.append()
@@ -23,16 +23,20 @@ t.test('a single node without its volume says so, and advises no quorum-loss rec
   t.equal(findings.length, 1)
   t.match(findings[0], { contexts: ['default'], meaning: MISSING })
   t.notMatch(JSON.stringify(findings), /is unreachable|continue-alone/)
-  t.match(cluster.repair.status.closed, [{ context: 'default', reason: MISSING }], 'so does the scrub')
+  t.match(
+    cluster.repair.status.closed,
+    [{ context: 'default', reason: MISSING }],
+    'the scrub status reports it too'
+  )
 })
 
-t.test('the other nodes give the reason why a replica is closed', async t => {
+t.test('the other nodes report why a replica is closed', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a', 'b', 'c')
   await nodes.append()
   const findings = () => nodes.node('a').administration.health().findings
   await restartWithoutEvents(nodes, 'c')
-  await until('a gives the reason', () => findings().some(({ remedy }) => MISSING.test(remedy)))
+  await until('a reports the reason', () => findings().some(({ remedy }) => MISSING.test(remedy)))
   t.match(findings(), [{ kind: 'copyStopped', severity: 'degraded', nodes: ['c'] }])
 
   nodes.crash('b')

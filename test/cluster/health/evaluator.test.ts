@@ -21,7 +21,7 @@ function context(name: string, leader: string | null, ...members: MemberFacts[])
   return { context: name, leader, primaries, backupsNeeded, members }
 }
 
-/** Nodes that are silent or empty in any context are so in the list of nodes, too. */
+/** Builds the cluster facts. A node that is unreachable or empty in any context has that state in the node list too. */
 function cluster(...contexts: ContextFacts[]): ClusterFacts {
   const members = contexts.flatMap(({ members }) => members)
   const nodes = [...new Set(members.map(({ node }) => node))].map(name => {
@@ -42,7 +42,7 @@ function cluster(...contexts: ContextFacts[]): ClusterFacts {
 
 const verdict = (...contexts: ContextFacts[]) => new HealthEvaluator().evaluate(cluster(...contexts), 1000)
 
-t.test('all is well only if every member has the part that it is to have', async t => {
+t.test('the cluster is healthy only if every member is healthy', async t => {
   const well = { severity: 'works', findings: [] }
   t.same(verdict(), well)
   t.same(verdict(context('x', 'a', p('a'))), well, 'a single node')
@@ -62,7 +62,7 @@ t.test('all is well only if every member has the part that it is to have', async
   }
 })
 
-t.test('it says whether one more failure stops a context', async t => {
+t.test('reports whether one more failure would block a context', async t => {
   const meaning = (...members: MemberFacts[]) => verdict(context('x', 'a', ...members)).findings[0]?.meaning
   const atRisk = 'Service is not affected, but one more node failure would block appends to x'
   t.equal(meaning(p('a'), p('b'), p('c', 'unreachable')), atRisk)
@@ -70,11 +70,11 @@ t.test('it says whether one more failure stops a context', async t => {
   t.equal(meaning(p('a'), backup('b'), backup('c', 'unreachable')), atRisk, 'one of two active backups')
   const passive = { node: 'b', role: 'PASSIVE_BACKUP' }
   t.equal(meaning(p('a'), { ...passive, state: 'unreachable' }), 'Service is not affected')
-  t.equal(meaning(p('a'), { ...passive, state: 'catchingUp' }), undefined, 'nothing depends on the copy')
+  t.equal(meaning(p('a'), { ...passive, state: 'catchingUp' }), undefined, 'nothing depends on this replica')
   t.equal(meaning(p('a'), p('b', 'catchingUp')), undefined, 'two primaries are no safer than one')
 })
 
-t.test('with a lost majority it names the nodes that can bring it back', async t => {
+t.test('after a quorum loss, names the nodes that can restore the quorum', async t => {
   const found = verdict(context('x', null, p('a'), p('b', 'unreachable'), p('c', 'unreachable')))
   t.match(found, { severity: 'broken', findings: [{ kind: 'noMajority', nodes: ['b', 'c'] }] })
   t.equal(found.findings.length, 1, 'the same nodes are not reported twice')
@@ -88,7 +88,7 @@ t.test('with a lost majority it names the nodes that can bring it back', async t
   t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /register it again once a quorum is available/ })
 })
 
-t.test('it offers to continue a single context only while _admin has its majority', async t => {
+t.test('offers recovery of a single context only while _admin has a quorum', async t => {
   const lost = context('x', null, p('a'), p('b', 'unreachable'))
   const remedy = (admin: ContextFacts) =>
     verdict(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
@@ -100,7 +100,7 @@ t.test('it offers to continue a single context only while _admin has its majorit
 })
 
 t.test(
-  'the command works from outside _admin and with HTTPS, and names a node that has the events',
+  'the recovery command works from outside _admin and with HTTPS, and names a node that has the events',
   async t => {
     const lost = context('x', null, p('a', 'unreachable'), backup('b'))
     const admin = context('_admin', null, p('a', 'unreachable'), p('c'))
@@ -113,26 +113,26 @@ t.test(
   }
 )
 
-t.test('the survivor of a cluster is a node that has the offloaded events', async t => {
+t.test('proposes a survivor that has the offloaded events', async t => {
   const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
   const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'unreachable'), secondary)
   const { findings } = verdict(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
 })
 
-t.test('the survivor is a node whose events are intact', async t => {
+t.test('proposes a survivor whose events are intact', async t => {
   const corrupt = { group: 1, ranges: [[2, 3]], isClosed: false } as const
   const lost = context('x', null, { ...p('a'), corrupt }, p('b', 'unreachable'), backup('c'))
   const { findings } = verdict(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings.find(({ kind }) => kind === 'noMajority')?.remedy, /continue-alone -S http:\/\/c:8024$/)
 })
 
-t.test('an active backup that runs without its data is to be registered, not started', async t => {
+t.test('advises registering, not starting, an active backup that is running without its data', async t => {
   const { findings } = verdict(context('x', 'a', p('a'), backup('b', 'empty')))
   t.match(findings, [{ kind: 'backupMissing', remedy: /register-node -S http:\/\/b:8024/ }])
 })
 
-t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
+t.test('nodes without a replica cannot restore the quorum, even if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'catchingUp')), primaries: 2 }
   t.match(verdict(two).findings[0], {
     kind: 'copiesLost',
@@ -141,7 +141,7 @@ t.test('nodes that have no copy cannot bring a majority back, also if all are co
   })
 })
 
-t.test('without a leader, although a majority answers, an election is on', async t => {
+t.test('reports an election in progress if a quorum is reachable but there is no leader', async t => {
   t.match(verdict(context('x', null, p('a'), p('b'), p('c', 'unreachable'))).findings[0], {
     severity: 'broken',
     kind: 'noLeader',
@@ -149,13 +149,13 @@ t.test('without a leader, although a majority answers, an election is on', async
   })
 })
 
-t.test('a missing active backup stops all appends', async t => {
+t.test('a missing active backup blocks all appends', async t => {
   const found = verdict(context('x', 'a', p('a'), p('b'), backup('c', 'unreachable'))).findings
   t.match(found, [{ severity: 'broken', kind: 'backupMissing', nodes: ['c'], contexts: ['x'] }])
   t.match(found[0]!.remedy, 'myelin add-node-to-context -c x -n c -r PASSIVE_BACKUP')
 })
 
-t.test('full disks stop a context as soon as the others are no majority', async t => {
+t.test('full disks block a context once the remaining primaries do not form a quorum', async t => {
   t.match(verdict(context('x', 'a', p('a', 'diskFull'))), {
     severity: 'broken',
     findings: [{ kind: 'disksFull', nodes: ['a'] }]
@@ -163,21 +163,24 @@ t.test('full disks stop a context as soon as the others are no majority', async 
   t.match(verdict(context('x', 'a', p('a'), p('b'), p('c', 'diskFull'))), { severity: 'degraded' })
 })
 
-t.test('one cause is one finding, with all its contexts; _admin is named by what needs it', async t => {
-  const members = [p('a'), p('b', 'unreachable')]
-  const names = ['_admin', 'k', 'l', 'm', 'n', 'o', 'q', 'r']
-  const [finding, ...others] = verdict(...names.map(name => context(name, null, ...members))).findings
-  t.same(others, [])
-  t.same(finding?.contexts, names)
-  t.equal(finding?.title, 'Appends to k, l, m, n, o and 2 more are blocked')
-  t.match(finding?.meaning, /Changes to nodes, contexts and users are also blocked$/)
-  t.equal(
-    verdict(context('_admin', null, ...members)).findings[0]?.title,
-    'Changes to nodes, contexts and users are blocked'
-  )
-})
+t.test(
+  'reports one finding per cause with all its contexts, and describes _admin by the operations that need it',
+  async t => {
+    const members = [p('a'), p('b', 'unreachable')]
+    const names = ['_admin', 'k', 'l', 'm', 'n', 'o', 'q', 'r']
+    const [finding, ...others] = verdict(...names.map(name => context(name, null, ...members))).findings
+    t.same(others, [])
+    t.same(finding?.contexts, names)
+    t.equal(finding?.title, 'Appends to k, l, m, n, o and 2 more are blocked')
+    t.match(finding?.meaning, /Changes to nodes, contexts and users are also blocked$/)
+    t.equal(
+      verdict(context('_admin', null, ...members)).findings[0]?.title,
+      'Changes to nodes, contexts and users are blocked'
+    )
+  }
+)
 
-t.test('it remembers since when, also if the reason changes', async t => {
+t.test('keeps the start time of a finding even if its cause changes', async t => {
   const judge = new HealthEvaluator()
   const sinceAt = (nowMs: number, ...members: MemberFacts[]) =>
     judge.evaluate(cluster(context('x', null, ...members)), nowMs).findings[0]?.since
@@ -187,7 +190,7 @@ t.test('it remembers since when, also if the reason changes', async t => {
   t.equal(sinceAt(7000, p('a'), p('b', 'unreachable')), 7000)
 })
 
-t.test('contexts that the caller may not see are not named', async t => {
+t.test('omits contexts that the caller is not allowed to see', async t => {
   const facts = cluster(
     context('x', null, p('a'), p('b', 'unreachable')),
     context('secret', null, p('a'), p('c', 'unreachable'))
@@ -200,7 +203,7 @@ t.test('contexts that the caller may not see are not named', async t => {
   })
 })
 
-t.test('a node that is to enter a cluster by itself gives the reason why it has not', async t => {
+t.test('a node that is configured to join a cluster automatically reports why it has not', async t => {
   const facts = { ...cluster(), notJoined: 'No node answers at b:8224' }
   t.match(new HealthEvaluator().evaluate(facts, 1000), {
     severity: 'broken',
@@ -208,7 +211,7 @@ t.test('a node that is to enter a cluster by itself gives the reason why it has 
   })
 })
 
-t.test('corrupt events are counted on the replicas that answer and have them', async t => {
+t.test('counts intact events only on replicas that are reachable and store those events', async t => {
   const corrupt = (member: MemberFacts, ...ranges: [number, number][]): MemberFacts => ({
     ...member,
     corrupt: { group: 1, ranges, isClosed: member.state === 'stopped' }
@@ -232,7 +235,7 @@ t.test('corrupt events are counted on the replicas that answer and have them', a
   t.same(
     found(null, corrupt(p('a', 'stopped'), [1, 2]), corrupt(p('b', 'stopped'), [2, 3]), p('c')),
     ['broken: Events 1-2 of x: 2 of 3 replicas are intact'],
-    'closed replicas open by themselves, so nobody is advised to continue alone'
+    'closed replicas reopen automatically, so quorum-loss recovery is not advised'
   )
   const two = verdict(...['x', 'y'].map((name, i) => context(name, 'a', corrupt(p('a'), [i, i + 1]), p('b'))))
   t.same(

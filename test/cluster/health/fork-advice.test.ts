@@ -35,7 +35,7 @@ function findingsOf(...contexts: ContextFacts[]) {
   return new HealthEvaluator().evaluate({ node: 'a', nodes, contexts }, 0).findings
 }
 
-t.test('the followers of a leader are on its side, and each command names its node', async t => {
+t.test("followers count towards their leader's side of a fork, and each command names its node", async t => {
   const [finding, ...others] = findingsOf(contextOf('default', NODES, 'c', [fork('b', 'd'), fork('a', 'c')]))
   t.strictSame(others, [])
   t.match(finding, {
@@ -47,14 +47,17 @@ t.test('the followers of a leader are on its side, and each command names its no
   t.match(finding!.remedy, 'restart a, run "myelin continue-alone -S http://a:8024"')
 })
 
-t.test('members that refuse each other their votes are divided along a chain of reports', async t => {
-  const forks = ['ad', 'bc', 'cd'].map(([node, peer]) => fork(node!, peer!, 'blockedElection'))
-  const [finding] = findingsOf(contextOf('default', NODES, null, forks))
-  t.match(
-    finding!.remedy,
-    /To keep the history on a and c: stop all other nodes.*To keep the history on b and d: /
-  )
-})
+t.test(
+  'members that deny each other their votes are split into sides by following their reports',
+  async t => {
+    const forks = ['ad', 'bc', 'cd'].map(([node, peer]) => fork(node!, peer!, 'blockedElection'))
+    const [finding] = findingsOf(contextOf('default', NODES, null, forks))
+    t.match(
+      finding!.remedy,
+      /To keep the history on a and c: stop all other nodes.*To keep the history on b and d: /
+    )
+  }
+)
 
 t.test('contexts share a finding only if their sides are the same', async t => {
   const withPrimaries = (context: string, third: string) =>
@@ -66,7 +69,7 @@ t.test('contexts share a finding only if their sides are the same', async t => {
   )
 })
 
-t.test('a node is not emptied while another context depends on it', async t => {
+t.test('the remedy does not empty a node while another context depends on it', async t => {
   const forked = contextOf('default', ['a', 'b', 'c'], 'b', [fork('a', 'b')])
   const [finding] = findingsOf(forked, contextOf('other', ['a'], 'a', []))
   t.match(

@@ -1,20 +1,20 @@
 import t from 'tap'
 import { join, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
 
-/** Waits until a node finds exactly these problems, each as `kind nodes contexts`. */
+/** Waits until a node reports exactly these findings, each written as `kind nodes contexts`. */
 async function found(nodes: MemoryNodes, by: string, ...expected: string[]): Promise<void> {
   const { administration } = nodes.node(by)
   let now = ''
-  await until(`${by} finds ${expected.join(' and ') || 'nothing'}`, () => {
+  await until(`${by} reports ${expected.join(' and ') || 'nothing'}`, () => {
     const { findings } = administration.health()
     now = findings.map(({ kind, nodes, contexts }) => `${kind} ${nodes} ${contexts}`).join(' and ')
     return now === expected.join(' and ')
   }).catch((error: Error) => {
-    throw new Error(`${error.message}; it finds ${now || 'nothing'}`)
+    throw new Error(`${error.message}; it reports ${now || 'nothing'}`)
   })
 }
 
-t.test('a node that has lost its disk counts as missing on every node until it has joined again', async t => {
+t.test('every node reports a node that has lost its disk as missing until it rejoins', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b', 'c')
   for (const node of ['a', 'b', 'c']) await found(nodes, node)
@@ -30,7 +30,7 @@ t.test('a node that has lost its disk counts as missing on every node until it h
   for (const node of ['a', 'b', 'c']) await found(nodes, node)
 })
 
-t.test('with the majority lost, the survivor names the nodes to start', async t => {
+t.test('after a quorum loss, the survivor names the nodes to start', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a', 'b', 'c')
   nodes.crash('b')
@@ -40,7 +40,7 @@ t.test('with the majority lost, the survivor names the nodes to start', async t 
   await found(nodes, 'a', 'nodeSilent b _admin,default')
 })
 
-t.test('a surviving backup node outside _admin names the command for the whole cluster', async t => {
+t.test('a surviving backup node outside _admin proposes recovery of the whole cluster', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
   const b = await nodes.start('b')
@@ -55,7 +55,7 @@ t.test('a surviving backup node outside _admin names the command for the whole c
   await t.resolves(b.cluster.quorumRecovery.preview({}))
 })
 
-t.test('every node knows that a missing active backup stops the appends', async t => {
+t.test('every node reports that a missing active backup blocks appends', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b')
   await join(await nodes.start('c'), a!, [])

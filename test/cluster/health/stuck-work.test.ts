@@ -17,7 +17,7 @@ async function withNewcomer(t: Parameters<typeof nodesOf>[0]) {
   return { nodes, a, b }
 }
 
-t.test('a state transfer to a new member that keeps failing is reported by every node', async t => {
+t.test('every node reports a state transfer to a new member that keeps failing', async t => {
   const { nodes, a, b } = await withNewcomer(t)
   b.disk.fs.injectFault((operation, path) =>
     operation === 'open' && path.includes('/default/') && /\.events/.test(path)
@@ -26,7 +26,7 @@ t.test('a state transfer to a new member that keeps failing is reported by every
   )
   await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
   for (const node of [a, b]) {
-    await until(`${node.name} reports it`, () => failing(node) !== undefined)
+    await until(`${node.name} reports the failure`, () => failing(node) !== undefined)
     t.match(failing(node), {
       title: 'a cannot complete a membership change in default',
       meaning: /the state transfer to b keeps failing: .*EACCES/,
@@ -35,17 +35,17 @@ t.test('a state transfer to a new member that keeps failing is reported by every
   }
   b.disk.fs.injectFault(undefined)
   await nodes.settled()
-  await until('all is well', () => a.administration.health().severity === 'works')
+  await until('the cluster is healthy', () => a.administration.health().severity === 'works')
 })
 
-t.test('proposals that keep failing are reported, and the change can be taken back', async t => {
+t.test('proposals that keep failing are reported, and the change can be reverted', async t => {
   const { a } = await withNewcomer(t)
   a.consensus.proposeMembership = () => Promise.reject(new Error('not now'))
   await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
-  await until('it is reported', () => failing(a) !== undefined)
+  await until('the failure is reported', () => failing(a) !== undefined)
   t.match(failing(a), { contexts: ['default'], meaning: /keeps failing: not now/ })
   await a.administration.removeMember('default', 'b')
-  await until('all is well', () => a.administration.health().severity === 'works')
+  await until('the cluster is healthy', () => a.administration.health().severity === 'works')
 })
 
 t.test('retention that keeps failing is reported', async t => {
@@ -54,6 +54,6 @@ t.test('retention that keeps failing is reported', async t => {
   tiered.store('a').state.segments.retention.endOfSegmentsSealedBy = () => Promise.reject(new Error('EIO'))
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   const a = tiered.nodes.node('a')
-  await until('it is reported', () => failing(a) !== undefined)
+  await until('the failure is reported', () => failing(a) !== undefined)
   t.match(failing(a), { title: 'a cannot complete retention in orders', meaning: /EIO/ })
 })

@@ -29,26 +29,26 @@ function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeFacts> = {}
   }
 }
 
-/** The facts at each second, and at which second the change is first reported, with which reason. */
+/** For each case: the facts at a given second, the second at which the change is first reported as stalled, and the reason. */
 const CASES: Record<string, [at: (second: number) => PendingChangeFacts, second?: number, reason?: RegExp]> =
   {
     'a long state transfer': [() => facts({ state: 'snapshot', match: 0 })],
-    'a transfer that waits for those of other contexts': [() => facts({ state: 'probe', match: 0 })],
+    'a transfer that is queued behind those of other contexts': [() => facts({ state: 'probe', match: 0 })],
     'a transfer that has failed twice': [() => facts({ state: 'snapshot', ...failed(2) })],
     'a transfer that keeps failing': [
       s => facts({ state: 'probe', ...failed(s) }),
       3,
       /transfer to b keeps failing: EACCES/
     ],
-    'failed transfers to a member that now follows the log': [s => facts({ match: s, ...failed(9) })],
+    'earlier failed transfers to a member that now follows the log': [s => facts({ match: s, ...failed(9) })],
     'a member that catches up slowly': [s => facts({ match: s })],
     'a member that stops catching up': [
       s => facts({ match: Math.min(s, 100) }),
       160,
       /no progress while waiting for something/
     ],
-    'a member that does not answer': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
-    'a wait while appends go on': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
+    'a member that does not respond': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
+    'a stalled change while appends continue': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
     'proposals that keep failing': [
       () => facts({}, { proposalFailure: 'no quorum' }),
       10,
@@ -57,7 +57,7 @@ const CASES: Record<string, [at: (second: number) => PendingChangeFacts, second?
     'old events that are being fetched': [
       s => facts({}, { needed: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
     ],
-    'old events that nobody fetches': [() => facts({}, { needed: [NEWCOMER] }), 300, /no progress/]
+    'old events that no member fetches': [() => facts({}, { needed: [NEWCOMER] }), 300, /no progress/]
   }
 
 for (const [name, [at, second, reason]] of Object.entries(CASES)) {
@@ -73,7 +73,7 @@ for (const [name, [at, second, reason]] of Object.entries(CASES)) {
   })
 }
 
-t.test('only events that may be dropped count as old events', async t => {
+t.test('only events that may be offloaded count as old events', async t => {
   const holding = { member: 1, revision: 1, firstToken: 0, transformations: 0 }
   const leaver = { ...holding, expiredBefore: 100, ranges: [[0, 150]] as const }
   t.equal(countOldEvents([leaver, { ...holding, expiredBefore: 90, ranges: [[120, 170]] }]), 100)

@@ -6,7 +6,7 @@ import { join, type MemoryNodes, nodesOf, rolesOf, until } from '../memory/memor
 const primaries = (...nodes: string[]) => nodes.map(node => ({ node, role: 'PRIMARY' }))
 const REFUSAL = { code: 'AXONIQ-2107', message: /orders needs c to elect its first leader/ }
 
-/** Creates `orders` on these nodes of a cluster of three, while c is down. */
+/** Forms a three-node cluster, and creates `orders` on the given nodes while c is down. */
 async function createWithoutC(nodes: MemoryNodes, ...founders: string[]) {
   const [{ administration }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
   for (const context of ['_admin', 'default']) await administration.transferLeadership(context, 'a')
@@ -23,7 +23,7 @@ const CHANGES: Record<string, (administration: Administration) => Promise<void>>
 }
 
 for (const [how, change] of Object.entries(CHANGES))
-  t.test(`a founder whose vote the first election needs cannot be ${how} before it`, async t => {
+  t.test(`an initial member whose vote is needed cannot be ${how} before the first election`, async t => {
     const nodes = nodesOf(t)
     const { administration, disk } = await createWithoutC(nodes, 'b', 'c')
     await t.rejects(change(administration), REFUSAL)
@@ -35,7 +35,7 @@ for (const [how, change] of Object.entries(CHANGES))
     t.equal(await nodes.append('orders'), 0)
   })
 
-t.test('a founder can be removed at once if the others are a quorum', async t => {
+t.test('an initial member can be removed immediately if the others form a quorum', async t => {
   const nodes = nodesOf(t)
   const { administration } = await createWithoutC(nodes, 'a', 'b', 'c')
   await administration.removeMember('orders', 'c')
@@ -45,7 +45,7 @@ t.test('a founder can be removed at once if the others are a quorum', async t =>
   t.equal(await nodes.append('orders'), 0)
 })
 
-t.test('a founder of a context that has lost its leader can be removed', async t => {
+t.test('an initial member of a context that has lost its leader can be removed', async t => {
   const nodes = nodesOf(t)
   const [{ administration }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
   await administration.createContext({ context: 'orders', roles: primaries('b', 'c') })
@@ -59,7 +59,7 @@ t.test('a founder of a context that has lost its leader can be removed', async t
   t.equal(await nodes.append('orders'), 1)
 })
 
-t.test('two founders that are needed together cannot be removed at the same time', async t => {
+t.test('two initial members cannot be removed concurrently if the quorum needs one of them', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   for (const name of ['b', 'c']) await join(await nodes.start(name), a, [])

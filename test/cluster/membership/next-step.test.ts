@@ -24,7 +24,7 @@ function member(id: number, role: GroupRole = P, node = `n${id}`): Member {
   return { id, node, role, priority: 0 }
 }
 
-/** The state that member 1, the leader, sees. Other members are active and up to date, unless `peers` says otherwise. */
+/** Builds the view of member 1, the leader. Other members are active and up to date unless `peers` says otherwise. */
 function facts(members: readonly Member[], peers: Readonly<Record<number, Peer>> = {}): LeaderView {
   const voters = members.filter(({ role }) => role === P).map(({ id }) => id)
   const others = members.filter(({ id, role }) => id !== 1 && role !== MO)
@@ -60,19 +60,19 @@ const BEHIND = { match: 5 }
 
 const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipStep | 'wait'][] = [
   [
-    'a group that has the wanted members is settled',
+    'a group that has the desired members is settled',
     [member(1), member(2)],
     facts([member(1), member(2)]),
     { kind: 'settled' }
   ],
   [
-    'a node that is to be the only primary under a new id loses its old id while others can lead',
+    'a node that will be the only primary under a new id loses its old id while another node can lead',
     [member(3, P, 'n1'), member(2, PB)],
     facts([member(1), member(2)]),
     change(remove(1), add(member(3, PB, 'n1')))
   ],
   [
-    'if no other node can lead, the operator learns what is missing',
+    'if no other node can lead, the wait reason says what is missing',
     [member(3, P, 'n1')],
     facts([member(1)]),
     {
@@ -81,13 +81,13 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     }
   ],
   [
-    'the second of two primaries stays, also while it is down, if it has to lead while the first starts anew',
+    'the second of two primaries stays, even while it is down, if it must lead while the first is rebuilt',
     [member(3, P, 'n1'), member(2, AB)],
     facts([member(1), member(2)], { 2: { isActive: false } }),
     'wait'
   ],
   [
-    'a dead primary that is to leave stays for the same reason',
+    'a dead primary that is being removed stays if it must lead while the other is rebuilt',
     [member(3, P, 'n1')],
     facts([member(1), member(2)], { 2: { isActive: false } }),
     'wait'
@@ -105,13 +105,13 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     change(add(member(2, PB)), add(member(3, MO)))
   ],
   [
-    'a passive backup that fetches the events is not settled: it is no copy yet',
+    'a passive backup that is still receiving a state transfer is not settled',
     [member(1), member(2, PB)],
     facts([member(1), member(2, PB)], { 2: { state: 'snapshot' } }),
     'wait'
   ],
   [
-    'a passive backup whose log is unknown is not settled',
+    'a passive backup whose log position is unknown is not settled',
     [member(1), member(2, PB)],
     facts([member(1), member(2, PB)], { 2: { state: 'probe' } }),
     'wait'
@@ -129,19 +129,19 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     'wait'
   ],
   [
-    'a new member that does not answer is not promoted',
+    'a new member that does not respond is not promoted',
     [member(1), member(2)],
     facts([member(1), member(2, PB)], { 2: DEAD }),
     'wait'
   ],
   [
-    'a new member that has caught up gets its role',
+    'a new member that has caught up is promoted',
     [member(1), member(2)],
     facts([member(1), member(2, PB)]),
     change(role(2, P))
   ],
   [
-    'new members get their roles one after the other',
+    'new members are promoted one at a time',
     [member(1), member(2, AB), member(3)],
     facts([member(1), member(2, PB), member(3, PB)]),
     change(role(2, AB))
@@ -159,26 +159,26 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     change(remove(3), add(member(9, PB, 'n3')))
   ],
   [
-    'a live primary stays until its successor has caught up',
+    'a live primary stays until its replacement has caught up',
     [member(1), member(3)],
     facts([member(1), member(2), member(3, PB)], { 3: BEHIND }),
     'wait'
   ],
   [
-    'a primary is removed when its successor has caught up',
+    'a primary is removed once its replacement has caught up',
     [member(1), member(3)],
     facts([member(1), member(2), member(3)]),
     change(remove(2))
   ],
   [
-    'a dead successor does not delay the removal of a primary',
+    'a dead replacement does not delay the removal of a primary',
     [member(1), member(3)],
     facts([member(1), member(2), member(3, PB)], { 3: DEAD }),
     change(remove(2))
   ],
   ['the leader is removed last', [member(3)], facts([member(1), member(2), member(3)]), change(remove(2))],
   [
-    'the leader is removed when no other member has to go',
+    'the leader is removed once no other member has to be removed',
     [member(3)],
     facts([member(1), member(3)]),
     change(remove(1))
@@ -190,7 +190,7 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     'wait'
   ],
   [
-    'a primary that the majority needs keeps its role while another one is dead',
+    'a primary that the quorum needs keeps its role while another one is dead',
     [member(1), member(2, AB), member(3)],
     facts([member(1), member(2), member(3)], { 3: DEAD }),
     'wait'
@@ -202,7 +202,7 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     'wait'
   ],
   [
-    'a dead primary is removed when the others are a majority',
+    'a dead primary is removed if the others form a quorum',
     [member(1), member(2)],
     facts([member(1), member(2), member(3)], { 3: DEAD }),
     change(remove(3))
@@ -226,7 +226,7 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
     change(remove(2), add(member(9, MO, 'n2')))
   ],
   [
-    'a member that begins to store events gets a new id in the same step',
+    'a member that starts storing events gets a new id in the same step',
     [member(1), member(9, P, 'n2')],
     facts([member(1), member(2, MO)]),
     change(remove(2), add(member(9, PB, 'n2')))
@@ -247,7 +247,7 @@ for (const [claim, wanted, given, expected] of TABLE) {
   })
 }
 
-t.test('no change begins while a joint configuration is in force', async t => {
+t.test('no change starts while a joint configuration is in effect', async t => {
   const given = facts([member(1)])
   const conf = { ...given.membership.conf, outgoing: [1, 2] }
   t.equal(
@@ -256,7 +256,7 @@ t.test('no change begins while a joint configuration is in force', async t => {
   )
 })
 
-t.test('every wanted membership is reached from every other one', async t => {
+t.test('every desired membership is reachable from every other one', async t => {
   const roles: readonly (GroupRole | undefined)[] = [undefined, P, AB, PB, MO]
   for (let from = 0; from < 125; from++) {
     for (let to = 0; to < 125; to++) {
@@ -275,10 +275,10 @@ t.test('every wanted membership is reached from every other one', async t => {
       if (steps > 20) t.fail(`from ${JSON.stringify(start)} to ${JSON.stringify(wanted)}`)
     }
   }
-  t.pass('within 20 steps each')
+  t.pass('each is reached within 20 steps')
 })
 
-/** Number of steps until the group is settled; 21 when it needs more, or never settles. */
+/** Returns the number of steps until the group is settled, or 21 if it needs more than 20 or never settles. */
 function settle(start: readonly Member[], wanted: readonly Member[]): number {
   let members = start
   for (let steps = 0; steps <= 20; steps++) {
@@ -297,7 +297,7 @@ function taking(members: readonly Member[], taken: MemberChange): readonly Membe
 }
 
 t.test(
-  'the second of two primaries also stays while the first, which is to start anew, is still needed',
+  'the second of two primaries also stays while the first, which will be rebuilt, still holds needed old events',
   async t => {
     const desired = [member(3, P, 'n1'), member(2, 'SECONDARY')]
     t.same(nextStepRetaining([member(1)], desired, facts([member(1), member(2)])), {

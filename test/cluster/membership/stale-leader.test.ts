@@ -1,7 +1,7 @@
 import t from 'tap'
 import { nodesOf, until } from '../memory/memory-nodes.js'
 
-t.test('a leader that knows only an old configuration does not undo later changes', async t => {
+t.test('a leader with a stale configuration does not undo later changes', async t => {
   const nodes = nodesOf(t)
   const [a, b, , d] = await nodes.form('a', 'b', 'c', 'd')
   const { administration, cluster, consensus } = a!
@@ -22,13 +22,13 @@ t.test('a leader that knows only an old configuration does not undo later change
   await until('d is a member again', () =>
     consensus.status(group)!.membership.members.some(({ node, role }) => node === 'd' && role === 'PRIMARY')
   )
-  t.ok(known().find('default')!.settled < revision, 'for b, the removal of d is still pending')
+  t.ok(known().find('default')!.settled < revision, 'b still sees the removal of d as pending')
 
   await administration.transferLeadership('default', 'b')
   const members = () => b!.consensus.status(group)!.membership.members.length
   const waitsFor = () => b!.cluster.reports.waitsFor(group) ?? ''
   await until(
-    'b has removed a member, or waits for the newest configuration',
+    'b has removed a member or is waiting for the latest configuration',
     () => members() < 4 || waitsFor().includes('latest cluster configuration')
   )
   nodes.network.filter = filter

@@ -1,7 +1,7 @@
 import { MemoryDisk } from './memory-node.js'
 import type { MemoryNodes } from './memory-nodes.js'
 
-/** The disk must be that of a stopped node. */
+/** Copies the disk of a stopped node. */
 export async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
   const copy = new MemoryDisk()
   for (const path of fs.paths) {
@@ -21,6 +21,7 @@ export async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
   return copy
 }
 
+/** Stops a node, copies its disk, and starts the node again. Returns the copy. */
 export async function coldCopy(nodes: MemoryNodes, name: string): Promise<MemoryDisk> {
   const disk = nodes.crash(name)
   const copy = await copyOf(disk)

@@ -1,4 +1,4 @@
-/** Code that awaits `opened` continues when the test calls `open`. So a test can delay it without a clock. */
+/** Blocks code that awaits `opened` until the test calls `open`, so that a test can delay it without a clock. */
 export class Gate {
   open: () => void = () => {}
   readonly opened = new Promise<void>(resolve => {

@@ -18,7 +18,7 @@ import { virtualTime } from './virtual-time.js'
 const TIMING = { minElectionMs: 150, maxElectionMs: 300, heartbeatMs: 30, waitForLeaderMs: 3000 }
 const PORT = 8224
 
-/** What survives a crash. */
+/** The storage of a node, which survives a crash. */
 export class MemoryDisk {
   readonly fs = new FaultyFileSystem({ seed: 1 })
   readonly store = new CrashingKeyValueStore()
@@ -29,14 +29,16 @@ export class MemoryDisk {
   }
 }
 
-/** A node with cluster, consensus, event store and journal, but without sockets. A test can crash it and keep or replace its disk. */
+/**
+ * A node with a real cluster layer, consensus, event store and journal, but no sockets. A test can crash it and keep or replace its disk.
+ */
 export class MemoryNode implements PeerLink {
   readonly consensus: Consensus
   readonly eventStore: EventStore
   readonly cluster: Cluster
   readonly administration: Administration
   readonly journal: Journal
-  /** Each closed context, and whether other nodes still serve it. */
+  /** The contexts that were closed on this node, each with whether other nodes still serve it. */
   readonly closedContexts: [string, boolean][] = []
   isCrashed = false
   readonly problem = undefined
@@ -54,7 +56,7 @@ export class MemoryNode implements PeerLink {
   ) {
     const clock = nodes.clocks.of(name)
     const onFatal = (error: unknown) => {
-      // Errors after a crash are ignored: a real process would have ended.
+      // Ignore errors after a crash, because a real process would no longer be running.
       if (!this.isCrashed) nodes.fatal(name, error)
     }
     const fs = disk.fs.attach()
@@ -160,7 +162,7 @@ export class MemoryNode implements PeerLink {
     await this.cluster.open()
   }
 
-  /** Stops the node in an orderly way. */
+  /** Shuts the node down gracefully. */
   async close(): Promise<void> {
     this.cluster.stop()
     await this.eventStore.close()
@@ -190,7 +192,7 @@ export class MemoryNode implements PeerLink {
     this.#connections.push(listener)
   }
 
-  /** Called when a node was connected or disconnected. */
+  /** Notifies the connection listeners. Called whenever a node connects or disconnects. */
   tellConnections(): void {
     for (const peer of this.peers()) for (const listener of this.#connections) listener(peer)
   }

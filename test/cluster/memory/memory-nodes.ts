@@ -13,21 +13,21 @@ import { virtualTime } from './virtual-time.js'
 
 const DEADLINE_MS = 60_000
 
-/** Nodes in one process that form clusters as real ones do, in virtual time. Each can crash, lose its disk, and be disconnected. */
+/** In-process nodes that form clusters like real ones, in virtual time. Each can crash, lose its disk, or be disconnected. */
 export class MemoryNodes {
   readonly network = new MemoryNetwork(virtualTime)
   readonly links = new LinkedNodes([], {}, virtualTime)
   readonly random = new SeededRandom(1)
   readonly clocks = new SkewedClocks()
   readonly fatals: string[] = []
-  /** Nodes that play another version of the server from their next start on. */
+  /** Change schemas by node name, to simulate other server versions. Takes effect at the node's next start. */
   readonly schemas = new Map<string, ChangeSchema>()
-  /** Nodes that have another segment size than 64 KiB from their next start on. */
+  /** Segment sizes by node name; the default is 64 KiB. Takes effect at the node's next start. */
   readonly segmentBytes = new Map<string, number>()
   readonly #nodes = new Map<string, MemoryNode>()
   readonly #hosts = new Set<string>()
   readonly #down = new Set<string>()
-  /** For the nodes that start from now on. */
+  /** Applies to nodes that start after it is set. */
   secondaryTimeoutMs = 60_000
   extentBytes: number | undefined
   #ids = 0
@@ -51,7 +51,7 @@ export class MemoryNodes {
     return node
   }
 
-  /** Forms a cluster of these nodes; all of them have `default`. */
+  /** Starts these nodes and forms a cluster in which all of them are members of `default`. */
   async form(...names: string[]): Promise<MemoryNode[]> {
     const nodes: MemoryNode[] = []
     for (const name of names) {
@@ -64,12 +64,12 @@ export class MemoryNodes {
     return nodes
   }
 
-  /** Undefined at runtime when the node was never started, or was forgotten. */
+  /** Returns the node with this name. Despite its type, the result is undefined if the node was never started or was forgotten. */
   node(name: string): MemoryNode {
     return this.#nodes.get(name)!
   }
 
-  /** Also discards the disk of the node. */
+  /** Forgets a node, which also discards its disk. */
   forget(name: string): void {
     this.#nodes.delete(name)
   }
@@ -78,7 +78,7 @@ export class MemoryNodes {
     return this.#hosts.has(host)
   }
 
-  /** Ends the node without a shutdown. Unsynced data is lost. */
+  /** Kills a node and returns its disk. Data that was not fsynced is lost. */
   crash(name: string): MemoryDisk {
     const node = this.node(name)
     const { disk, cluster } = node
@@ -114,20 +114,20 @@ export class MemoryNodes {
     return `id-${this.#ids++}`
   }
 
-  /** True when each running admin node sees a leader for every context, and no pending change. */
+  /** Whether every running admin node sees a leader for every context and no pending changes. */
   get isSettled(): boolean {
     const told = this.#living().filter(({ administration }) => administration.isAdminNode)
     return told.length > 0 && told.every(({ administration }) => isSettled(administration))
   }
 
   async settled(): Promise<void> {
-    await until('all changes are in force', () => this.isSettled)
+    await until('all changes have taken effect', () => this.isSettled)
   }
 
-  /** Appends events through the leader of the context until one is confirmed. Resolves with its token. */
+  /** Appends an event through the context's leader, retrying until one is acknowledged. Returns its token. */
   async append(context = 'default'): Promise<number> {
     let token = -1
-    await until(`an event in ${context} is confirmed`, async () => {
+    await until(`an event in ${context} is acknowledged`, async () => {
       const store = this.#living().find(node => isLeading(node, context))?.eventStore
       if (store === undefined) return false
       try {
@@ -138,7 +138,7 @@ export class MemoryNodes {
         token = store.get(context).lastToken()
         return true
       } catch {
-        // The leader may just have changed.
+        // The leader may have just changed.
         return false
       }
     })
@@ -160,10 +160,10 @@ export class MemoryNodes {
   }
 }
 
-/** Nodes that end with the test. */
+/** Creates an empty set of nodes, which are stopped when the test ends. */
 export function nodesOf(t: Test, log?: Logger): MemoryNodes {
   const nodes = new MemoryNodes(log)
-  // The timers of the nodes do not keep the process alive, so this one does.
+  // The nodes' timers do not keep the process alive, so this one has to.
   const alive = setInterval(() => {}, 1000)
   t.teardown(async () => {
     clearInterval(alive)
@@ -176,17 +176,20 @@ export function join(newcomer: MemoryNode, member: MemoryNode, contexts: 'all' |
   return newcomer.administration.join({ first: { host: member.name, port: 8224 }, contexts })
 }
 
-/** Lets virtual time pass until the condition holds. It may also depend on real work, so the deadline must have passed in both times. */
+/**
+ * Advances virtual time until the condition holds. The condition may also depend on real work, so this throws only after the deadline has
+ * passed in both virtual and real time.
+ */
 export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
   const [endMs, realEndMs] = [virtualTime.monotonicMs() + DEADLINE_MS, performance.now() + DEADLINE_MS]
   while (!(await condition())) {
     if (virtualTime.monotonicMs() > endMs && performance.now() > realEndMs)
-      throw new Error(`not within ${DEADLINE_MS} ms: ${what}`)
+      throw new Error(`Timed out after ${DEADLINE_MS} ms waiting until ${what}`)
     await virtualTime.sleep(10)
   }
 }
 
-/** Resolves when checkpoints cover all that the node has applied of these groups so far. */
+/** Waits until checkpoints cover everything that the node has applied so far in these groups. */
 export async function checkpointed({ name, consensus, eventStore }: MemoryNode, ...groups: number[]) {
   const { checkpointer } = eventStore
   for (const group of groups) {
@@ -198,7 +201,7 @@ export async function checkpointed({ name, consensus, eventStore }: MemoryNode, 
   }
 }
 
-/** Crashes a node after a checkpoint, and removes its journal and the other directories that are named. */
+/** Crashes a node after a checkpoint, removes its journal and any other given directories, and returns its disk. */
 export async function withoutJournal(
   nodes: MemoryNodes,
   name: string,

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../src/kernel/index.js'
 import { virtualTime } from './virtual-time.js'
 
-/** The clocks of nodes in memory. A test can let time pass without running the timers, and set the wall clock of a node wrong. */
+/** The clocks of in-memory nodes. A test can advance time without running timers, and can skew a node's wall clock. */
 export class SkewedClocks {
-  /** By node: how far its wall clock is ahead. */
+  /** How far each node's wall clock is ahead, by node name. */
   readonly aheadMs = new Map<string, number>()
   #passedMs = 0
 

@@ -2,16 +2,16 @@ import type { Clock, Timer } from '../../../src/kernel/index.js'
 import { VirtualClock } from '../../simulation/world/virtual-clock.js'
 
 const EPOCH_MS = 1_800_000_000_000
-/** While the test waits for something else, virtual time advances by this much in the same real time. */
+/** While the test waits for something else, virtual time advances by this much per the same interval of real time. */
 const PACE_MS = 5
 
 /**
- * The simulator's clock, running by itself beside a test. Time advances only when everything that is due has run, so a busy machine
- * causes no timeout and no election. It runs at full speed during `sleep`, and otherwise no faster than real time.
+ * Runs the simulator's clock in the background of a test. Time advances only after everything that is due has run, so a busy machine cannot
+ * cause timeouts or elections. It runs at full speed during `sleep`, and otherwise no faster than real time.
  */
 class VirtualTime implements Clock {
   readonly #clock = new VirtualClock()
-  /** Actions up to this time may run. */
+  /** Actions that are due up to this time may run. */
   #horizonMs = 0
   #isRunning = false
 
@@ -56,7 +56,7 @@ class VirtualTime implements Clock {
     this.#isRunning = true
   }
 
-  /** One action in each turn of the event loop, so that its microtasks end before the next one. */
+  /** Runs one action per event loop tick, so that its microtasks finish before the next action starts. */
   #step(): void {
     const action = this.#clock.next(this.#horizonMs)
     this.#isRunning = action !== undefined
@@ -66,5 +66,5 @@ class VirtualTime implements Clock {
   }
 }
 
-/** One for the whole test file. */
+/** The clock that all nodes in a test file share. */
 export const virtualTime = new VirtualTime()

@@ -20,7 +20,7 @@ function node(name: string, more: Partial<NodeDescription> = {}): NodeDescriptio
   }
 }
 
-/** A cluster of these nodes, with `default` on all of them. */
+/** Returns the metadata of a cluster of these nodes, all of which are members of `default`. */
 function clusterOf(...names: string[]): ClusterMetadata {
   const metadata = new ClusterMetadata()
   const [first = 'a', ...others] = names
@@ -76,7 +76,7 @@ t.test('initialising again changes nothing', async t => {
   t.equal(metadata.snapshot(), before)
 })
 
-t.test('one change registers a node in all contexts, or in those that it names', async t => {
+t.test('a single change registers a node in all contexts, or only in the requested ones', async t => {
   const metadata = clusterOf('a', 'b')
   accept(metadata, { kind: 'createContext', name: 'orders', replicationGroup: 'orders', metaData: {} })
   register(metadata, 'c', ['orders'])
@@ -91,7 +91,7 @@ t.test('one change registers a node in all contexts, or in those that it names',
 })
 
 t.test(
-  'a node that registers twice keeps its membership; with a new disk it gets new ids in its old roles',
+  'a node that registers twice keeps its membership, but with a new disk it gets new ids in its old roles',
   async t => {
     const metadata = clusterOf('a', 'b')
     const ids = idsIn(metadata, 'default')
@@ -100,11 +100,15 @@ t.test(
     accept(metadata, { kind: 'registerNode', node: node('b', { disk: 99 }), contexts: [], atMs: AT_MS })
     t.same(rolesIn(metadata, 'default'), { a: 'PRIMARY', b: 'PRIMARY' })
     t.not(idsIn(metadata, 'default').b, ids.b)
-    t.equal(metadata.nodes.find(({ name }) => name === 'b')!.member > ids.b!, true, 'also in _admin')
+    t.equal(
+      metadata.nodes.find(({ name }) => name === 'b')!.member > ids.b!,
+      true,
+      'its id in _admin is new too'
+    )
   }
 )
 
-t.test('a node with the name or internal address of another node is refused', async t => {
+t.test('a node with the same name or internal address as another node is rejected', async t => {
   const metadata = clusterOf('a', 'b')
   const refusal = (change: Partial<NodeDescription>) =>
     metadata.check({ kind: 'registerNode', node: node('x', change), contexts: [], atMs: AT_MS })
@@ -128,7 +132,7 @@ t.test('an id is never reused, not even for a node that returns', async t => {
   }
 })
 
-t.test('a member gets a new id only when it begins or stops storing events', async t => {
+t.test('a member gets a new id only when it starts or stops storing events', async t => {
   const metadata = clusterOf('a', 'b')
   const set = (role: string) =>
     accept(metadata, { kind: 'setMember', group: 'default', node: 'b', role, atMs: AT_MS })
@@ -143,7 +147,7 @@ t.test('a member gets a new id only when it begins or stops storing events', asy
 })
 
 t.test(
-  'an unregistered node leaves every group, and is forgotten once the change is in force everywhere',
+  'an unregistered node leaves every group, and is forgotten once the change has taken effect everywhere',
   async t => {
     const metadata = clusterOf('a', 'b', 'c')
     settleAll(metadata)
@@ -170,7 +174,7 @@ t.test(
   }
 )
 
-t.test('a leaving node is gone when the last context that kept it is purged', async t => {
+t.test('a leaving node is forgotten when the last context that still had it is purged', async t => {
   const metadata = clusterOf('a', 'b', 'c')
   settleAll(metadata)
   accept(metadata, { kind: 'unregisterNode', name: 'c', atMs: AT_MS })
@@ -189,7 +193,7 @@ t.test('a leaving node that sends a new description still leaves', async t => {
   t.same(namesIn(metadata), ['a', 'b'])
 })
 
-t.test('the last primary of a group can not be removed or demoted', async t => {
+t.test('the last primary of a group cannot be removed or demoted', async t => {
   const metadata = clusterOf('a', 'b')
   accept(metadata, { kind: 'removeMember', group: 'default', node: 'b', atMs: AT_MS })
   const last = { code: 'AXONIQ-2310' }
@@ -199,7 +203,7 @@ t.test('the last primary of a group can not be removed or demoted', async t => {
   t.match(metadata.check(demotion), last)
 })
 
-t.test('a refused change leaves the metadata as it is', async t => {
+t.test('a rejected change leaves the metadata unchanged', async t => {
   const metadata = clusterOf('a', 'b')
   const before = metadata.snapshot()
   const roles = (...list: [string, string][]) => list.map(([name, role]) => ({ node: name, role }))
@@ -231,7 +235,7 @@ t.test('a refused change leaves the metadata as it is', async t => {
   }
 })
 
-t.test('a change of an unknown kind is refused and changes nothing', async t => {
+t.test('a change of an unknown kind is rejected and changes nothing', async t => {
   const metadata = clusterOf('a')
   const before = metadata.snapshot()
   const unknown = { kind: 'nonsense' } as unknown as MetadataChange
@@ -239,7 +243,7 @@ t.test('a change of an unknown kind is refused and changes nothing', async t => 
   t.equal(metadata.snapshot(), before)
 })
 
-t.test('a node without a name or a valid internal address is refused', async t => {
+t.test('a node without a name or a valid internal address is rejected', async t => {
   const metadata = clusterOf('a')
   const join = (wrong: object) =>
     metadata.check({ kind: 'registerNode', node: { ...node('b'), ...wrong }, contexts: [], atMs: AT_MS })
@@ -298,32 +302,35 @@ t.test('a purged or recreated context gets a new group id and a new directory', 
   t.equal(new Set([first.directory, second.directory, third.directory]).size, 3)
 })
 
-t.test('a node of an earlier version keeps its contexts, and can be the first of a cluster', async t => {
-  const old = {
-    initialised: true,
-    nextId: 2,
-    contexts: [
-      {
-        name: 'default',
-        contextId: 1,
-        group: 1,
-        directory: 'default',
-        replicationGroup: 'default',
-        metaData: {}
-      }
-    ],
-    generations: { default: 1 }
+t.test(
+  'a node from an earlier version keeps its contexts, and can become the first node of a cluster',
+  async t => {
+    const old = {
+      initialised: true,
+      nextId: 2,
+      contexts: [
+        {
+          name: 'default',
+          contextId: 1,
+          group: 1,
+          directory: 'default',
+          replicationGroup: 'default',
+          metaData: {}
+        }
+      ],
+      generations: { default: 1 }
+    }
+    const metadata = new ClusterMetadata(old)
+    t.equal(metadata.find('default')!.founders, undefined)
+    accept(metadata, { kind: 'createContext', name: 'later', replicationGroup: 'later', metaData: {} })
+    accept(metadata, { kind: 'adoptNode', cluster: 'c1', node: node('a') })
+    t.same(idsIn(metadata, 'default'), { a: 1 })
+    t.same(idsIn(metadata, 'later'), { a: 1 })
+    register(metadata, 'b')
+    t.same(rolesIn(metadata, 'default'), { a: 'PRIMARY', b: 'PRIMARY' })
+    t.equal(metadata.cluster, 'c1')
   }
-  const metadata = new ClusterMetadata(old)
-  t.equal(metadata.find('default')!.founders, undefined)
-  accept(metadata, { kind: 'createContext', name: 'later', replicationGroup: 'later', metaData: {} })
-  accept(metadata, { kind: 'adoptNode', cluster: 'c1', node: node('a') })
-  t.same(idsIn(metadata, 'default'), { a: 1 })
-  t.same(idsIn(metadata, 'later'), { a: 1 })
-  register(metadata, 'b')
-  t.same(rolesIn(metadata, 'default'), { a: 'PRIMARY', b: 'PRIMARY' })
-  t.equal(metadata.cluster, 'c1')
-})
+)
 
 t.test('a node can be renamed only while it has no peers', async t => {
   const metadata = clusterOf('a')
@@ -361,7 +368,7 @@ t.test('a context keeps its directory even if an earlier version numbered it wro
   t.equal(metadata.find('constructor')?.directory, 'constructor.2')
 })
 
-t.test('when a survivor has no events of a context, the grants for that context are deleted', async t => {
+t.test('quorum-loss recovery deletes the grants for contexts that the survivor does not store', async t => {
   const metadata = clusterOf('a', 'b')
   const roles = [{ node: 'b', role: 'PRIMARY' }]
   const orders = { name: 'orders', replicationGroup: 'orders', metaData: {}, atMs: AT_MS }
@@ -374,6 +381,6 @@ t.test('when a survivor has no events of a context, the grants for that context 
   t.same(
     metadata.access.users[0]!.grants,
     [grants[0]],
-    'a later context of the same name must not inherit the grants'
+    'a later context with the same name must not inherit the grants'
   )
 })

@@ -24,14 +24,16 @@ t.test('a deleted context stays deleted after a power loss on all nodes', async 
   await nodes.append()
   for (const node of all) await node.eventStore.checkpointer.stop()
   await all[0]!.administration.deleteContext('default')
-  await until('all nodes have deleted it', () => all.every(({ eventStore }) => !eventStore.has('default')))
+  await until('all nodes have deleted the context', () =>
+    all.every(({ eventStore }) => !eventStore.has('default'))
+  )
   for (const { cluster, eventStore, name } of await restartIsolated(nodes)) {
     t.equal(cluster.admin.metadata.find('default'), undefined, name)
     t.notOk(eventStore.has('default'))
   }
 })
 
-/** Crashes all nodes at once, and starts them without a network, so that no leader can repeat a change. */
+/** Crashes all nodes at once and restarts them without a network, so that no leader can replicate a change again. */
 async function restartIsolated(nodes: MemoryNodes): Promise<MemoryNode[]> {
   const disks = NAMES.map(name => nodes.crash(name))
   nodes.network.filter = () => false

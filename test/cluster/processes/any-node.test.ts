@@ -5,7 +5,7 @@ import { RaftProcesses } from './raft-processes.js'
 
 const DEADLINE_MS = 20_000
 
-/** Appends to one aggregate through one node, one event after the other. */
+/** Continuously appends to one aggregate through one node, one event at a time. */
 class NodeClient {
   readonly codes: string[] = []
   longestMs = 0
@@ -27,12 +27,13 @@ class NodeClient {
     return this.#next
   }
 
-  /** Resolves when this many more events are confirmed. */
+  /** Waits until `count` more events have been acknowledged. */
   async more(count: number): Promise<void> {
     const wanted = this.#next + count
     const endMs = performance.now() + DEADLINE_MS
     while (this.#next < wanted) {
-      if (performance.now() > endMs) throw new Error(`${this.node.name} confirms nothing: ${this.codes}`)
+      if (performance.now() > endMs)
+        throw new Error(`${this.node.name} stopped acknowledging appends: ${this.codes}`)
       await new Promise(resolve => setTimeout(resolve, 5))
     }
   }
@@ -53,7 +54,7 @@ class NodeClient {
       if (code === '') this.#next++
       else {
         this.codes.push(code)
-        // The append was stored, although its confirmation was lost.
+        // The append was stored, but its acknowledgement was lost.
         if (expected === this.#next + 1) this.#next++
         await new Promise(resolve => setTimeout(resolve, 10))
       }
@@ -76,7 +77,7 @@ t.test('clients of all nodes keep appending while the leader is stopped or kille
     await Promise.all(clients.map(client => client.stop()))
     const codes = clients.flatMap(client => client.codes)
     t.comment(`${end}: ${codes}; longest ${clients.map(({ longestMs }) => longestMs.toFixed(0))} ms`)
-    // When a leader is killed, the outcome of its open appends is unknown. An orderly stop completes them.
+    // Killing a leader leaves the outcome of in-flight appends unknown. A graceful shutdown completes them.
     const allowed = end === 'stop' ? [] : ['AXONIQ-10003', 'AXONIQ-2000']
     t.same(
       codes.filter(code => !allowed.includes(code)),
@@ -94,7 +95,7 @@ t.test('clients of all nodes keep appending while the leader is stopped or kille
       t.same(
         own.map(({ sequence }) => sequence),
         Array.from({ length: client.confirmed }, (_, i) => i),
-        `${end}: each append that ${client.node.name} confirmed is stored once`
+        `${end}: each append that ${client.node.name} acknowledged is stored exactly once`
       )
     }
   }

@@ -6,9 +6,9 @@ import { GrpcClient, until } from '../../plugins/messaging/grpc-fixture.js'
 
 export interface ApplicationOptions {
   readonly clientId: string
-  /** Ports of the nodes that it asks where to connect, in this order. */
+  /** Ports of the nodes that the client asks where to connect, in order. */
   readonly ports: readonly number[]
-  /** Names of the commands that it handles. */
+  /** Names of the commands that the client handles. */
   readonly commands?: readonly string[]
 }
 
@@ -20,16 +20,16 @@ interface Connection {
 }
 
 /**
- * A client that connects to the node it is sent to, as the Java connector does. When asked to reconnect, it unsubscribes, finishes its open
- * commands, and connects again.
+ * A client that connects to whichever node it is directed to, as the Java connector does. On a reconnect request it unsubscribes, finishes
+ * its in-flight commands, and reconnects.
  */
 export class Application {
-  /** Ids of the commands that it has received. */
+  /** Ids of the commands that this client has received. */
   readonly handled: string[] = []
   readonly errors: string[] = []
   #connection: Promise<Connection>
   #sending = 0
-  /** Number of commands that were received but not answered yet. */
+  /** Number of received commands that have not been responded to yet. */
   #working = 0
   #isClosed = false
 
@@ -37,12 +37,12 @@ export class Application {
     this.#connection = this.#connect()
   }
 
-  /** Port of the node that it is connected to. */
+  /** Returns the port of the node that the client is connected to. */
   async port(): Promise<number> {
     return (await this.#connection).port
   }
 
-  /** Resolves with the error code; empty when the command was handled. */
+  /** Sends a command and returns the error code, or an empty string if the command was handled. */
   async send(command: Buffer): Promise<string> {
     const { client } = await this.#connection
     this.#sending++
@@ -97,7 +97,7 @@ export class Application {
     if (commands.length > 0) {
       await until(() => handlers.received.length >= commands.length || handlers.status !== undefined)
       if (handlers.status !== undefined)
-        throw new Error(`no handlers on ${chosen}: ${handlers.status.details}`)
+        throw new Error(`failed to register handlers on port ${chosen}: ${handlers.status.details}`)
       handlers.send({ $case: 'flowControl', value: { clientId, permits: 1_000_000 } })
     }
     let isLeaving = false

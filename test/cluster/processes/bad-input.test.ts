@@ -14,7 +14,7 @@ t.setTimeout(300_000)
 const nodes = new ClusterProcesses()
 t.teardown(() => nodes.remove())
 
-/** Nodes, contexts and replication groups, as both members list them. */
+/** Returns the nodes, contexts and replication groups as listed by both members. */
 async function everything(): Promise<unknown> {
   const urls = ['a', 'b'].flatMap(name =>
     ['/v1/public', '/v1/public/context', '/v1/public/replicationgroups'].map(
@@ -24,7 +24,7 @@ async function everything(): Promise<unknown> {
   return Promise.all(urls.map(async url => (await call(url)).body))
 }
 
-/** Exit codes of the command: the HTTP status modulo 256, as a shell shows it. */
+/** CLI exit codes by error code. Each is the HTTP status modulo 256, as a shell reports it. */
 const EXIT_CODES: Readonly<Record<string, number>> = {
   'AXONIQ-1301': 148,
   'AXONIQ-1302': 148,
@@ -44,7 +44,10 @@ async function refuses(t: Test, node: string, [command, code, words]: Refusal): 
   t.same(await everything(), before, `nothing has changed: ${command}`)
 }
 
-/** Returns a function that joins node a as a node of another version, or a faulty one, would. Its arguments change the request. */
+/**
+ * Returns a function that sends a join request to node a. Its arguments override fields of the request, to imitate a faulty node or one of
+ * another version.
+ */
 async function strangerOf(t: Test, name: string) {
   const network = new PeerNetwork({
     node: name,
@@ -84,7 +87,7 @@ async function strangerOf(t: Test, name: string) {
 t.before(async () => {
   await Promise.all([
     ...['a', 'b', 'fresh', 'other'].map(name => nodes.start(name)),
-    // This node can start, because it does not know yet that its name is taken.
+    // This node can start because it does not yet know that its name is taken.
     nodes.start('second-b', { properties: { 'axoniq.axonserver.name': 'b' } })
   ])
   await Promise.all(['a', 'other'].map(name => nodes.run(name, 'init-cluster')))
@@ -93,7 +96,7 @@ t.before(async () => {
   await nodes.settled('b')
 })
 
-t.test('a node that can not join is told why, and the cluster does not change', async t => {
+t.test('a node that cannot join gets a clear error, and the cluster does not change', async t => {
   const a = await nodes.ports('a')
   const fresh = await nodes.ports('fresh')
   const join = (host: string, port: number) => `register-node -h ${host} -p ${port}`
@@ -121,16 +124,16 @@ t.test('a node that can not join is told why, and the cluster does not change', 
     /other belongs to cluster/,
     /context nothing, which does not exist/
   ])
-    t.match(nodes.server('a').output, words, 'node a logs which nodes it has refused')
+    t.match(nodes.server('a').output, words, 'node a logs the nodes that it has rejected')
 })
 
-t.test('a node of another version is refused, and told to install the same version', async t => {
+t.test('a node of another version is rejected with the advice to install the same version', async t => {
   const join = await strangerOf(t, 'newer')
   const refusal = { code: 'AXONIQ-2502', message: /version 99.*Install the same version/ }
   await t.rejects(join({ protocol: 99 }), refusal)
 })
 
-t.test('a node with an invalid address is refused, and the cluster does not change', async t => {
+t.test('a node with an invalid address is rejected, and the cluster does not change', async t => {
   const join = await strangerOf(t, 'odd')
   const before = await everything()
   for (const wrong of [{ internalPort: 70_000 }, { internalHost: 5 }])
@@ -142,7 +145,7 @@ t.test('a node with an invalid address is refused, and the cluster does not chan
   t.same(await everything(), before)
 })
 
-t.test('an impossible change is refused and changes nothing', async t => {
+t.test('an invalid change is rejected and changes nothing', async t => {
   const refusals: Refusal[] = [
     ['add-node-to-context -c default -n nobody', 'AXONIQ-1301', /nodes are a, b/],
     ['add-node-to-context -c default -n b -r KING', 'AXONIQ-2510', /PRIMARY/],
@@ -175,7 +178,7 @@ t.test('an impossible change is refused and changes nothing', async t => {
   for (const command of lastOnes) await refuses(t, 'b', [command, 'AXONIQ-2310', /last PRIMARY/])
 })
 
-t.test('two init requests at the same moment begin one cluster', async t => {
+t.test('two concurrent init requests bootstrap a single cluster', async t => {
   const { url } = nodes.server('fresh')
   const answers = await Promise.all(
     ['one', 'two'].map(context => call(`${url}/v1/context/init?context=${context}`, 'POST', json({})))
@@ -190,7 +193,7 @@ t.test('two init requests at the same moment begin one cluster', async t => {
   t.match(joined, { exitCode: 150, errors: /AXONIQ-2306/ }, 'two existing clusters are never merged')
 })
 
-t.test('garbage, silent connections and floods on the internal port do not disturb clients', async t => {
+t.test('garbage, idle connections and floods on the internal port do not affect clients', async t => {
   const { internal } = await nodes.ports('a')
   const linesOf = () => nodes.server('a').output.split('\n').length
   const before = linesOf()
@@ -225,15 +228,15 @@ t.test('garbage, silent connections and floods on the internal port do not distu
   client.close()
   t.comment(`${sockets.size} connections, ${appended} appends, the longest took ${longestMs.toFixed()} ms`)
   t.ok(sockets.size > 300 && appended > 20)
-  t.ok(longestMs < 2500, 'no append waits for another leader')
-  t.ok(linesOf() - before < 20, `${linesOf() - before} lines of log`)
-  await until('both are connected', async () => {
+  t.ok(longestMs < 2500, 'no append has to wait for a new leader')
+  t.ok(linesOf() - before < 20, `${linesOf() - before} log lines`)
+  await until('both nodes are connected', async () => {
     const listed = (await call(`${nodes.server('b').url}/v1/public`)).body as { connected: boolean }[]
     return listed.every(({ connected }) => connected)
   })
 })
 
-t.test('a lasting problem is not logged again and again', async t => {
+t.test('a persistent problem does not flood the log', async t => {
   const before = new Map(['a', 'other', 'fresh'].map(name => [name, nodes.server(name).output.length]))
   await nodes.kill('b')
   await new Promise(resolve => setTimeout(resolve, 6000))

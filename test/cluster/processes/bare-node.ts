@@ -6,11 +6,11 @@ import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { Journal, NodeFileSystem } from '../../../src/storage/index.js'
 import { ProbePort } from './probe-port.js'
 
-/** Argument of this program, as JSON. */
+/** The command-line argument of this program, passed as JSON. */
 export interface BareNodeOptions {
   readonly name: string
   readonly directory: string
-  /** Internal ports, by name, in the order of the member ids. */
+  /** Internal ports by node name, in order of member id. */
   readonly peers: Readonly<Record<string, number>>
   readonly groups: number
 }
@@ -19,7 +19,9 @@ const MiB = 1024 * 1024
 const options = JSON.parse(process.argv[2]!) as BareNodeOptions
 const names = Object.keys(options.peers)
 
-/** Consensus, journal and transport of the product with a state machine that only counts, to measure the cost of many groups. */
+/**
+ * This program runs the real consensus, journal and transport with a state machine that only counts, to measure the cost of many groups.
+ */
 const network = new PeerNetwork({
   node: options.name,
   incarnation: randomInt(1, 2 ** 47),
@@ -74,7 +76,7 @@ const port = new ProbePort({
 })
 process.stdout.write(`Probe started on port: ${await port.listen('127.0.0.1')}\n`)
 
-/** Releases old log entries regularly, as checkpoints do. */
+/** Creates a state machine that counts entries, and periodically releases old log entries as checkpoints would. */
 function countingMachine(group: number): StateMachine {
   let count = 0
   let applied = 0

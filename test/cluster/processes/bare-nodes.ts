@@ -18,10 +18,10 @@ export interface BareNode {
   readonly probe: ProbeClient
 }
 
-/** A command that runs the node, for example strace. */
+/** Returns a wrapper command for a node's process, such as strace. */
 type Prefix = (name: string, directory: string) => readonly string[]
 
-/** Three processes with many groups and no event store. */
+/** Three processes that run many Raft groups and no event store. */
 export class BareNodes {
   readonly directory = mkdtempSync(join(tmpdir(), 'myelin-bare-'))
   readonly #children: ChildProcess[] = []
@@ -49,7 +49,7 @@ export class BareNodes {
     return this.#children.map(child => child.pid!)
   }
 
-  /** The leader of each group. Waits until all groups have one. */
+  /** Waits until all groups have a leader, and returns the leaders by group. */
   async leaders(): Promise<Map<number, BareNode>> {
     const endMs = performance.now() + DEADLINE_MS
     for (;;) {
@@ -89,7 +89,7 @@ export class BareNodes {
     const child = spawn(file!, args, {
       env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
       stdio: ['ignore', 'pipe', 'inherit'],
-      // Makes a process group, so that a kill ends both the prefix command and the node.
+      // Create a process group, so that one signal kills both the wrapper command and the node.
       detached: true
     })
     endWithThisProcess(child)
@@ -102,7 +102,7 @@ export class BareNodes {
 function portOf(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     let output = ''
-    const timer = setTimeout(() => reject(new Error(`no probe: ${output}`)), DEADLINE_MS)
+    const timer = setTimeout(() => reject(new Error(`the probe did not start: ${output}`)), DEADLINE_MS)
     child.stdout!.on('data', (piece: Buffer) => {
       output += piece
       const port = /Probe started on port: (\d+)/.exec(output)?.[1]
@@ -110,6 +110,6 @@ function portOf(child: ChildProcess): Promise<number> {
       clearTimeout(timer)
       resolve(Number(port))
     })
-    child.once('exit', code => reject(new Error(`ended with ${code}: ${output}`)))
+    child.once('exit', code => reject(new Error(`the node exited with ${code}: ${output}`)))
   })
 }

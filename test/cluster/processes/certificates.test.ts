@@ -11,7 +11,7 @@ const ssl = 'axoniq.axonserver.ssl'
 const names = ['node-1', 'node-2', 'node-3'] as const
 
 t.test(
-  'certificates and their authority are replaced under load without a failed request',
+  'certificates and their CA are rotated under load without a failed request',
   { timeout: 300_000 },
   async t => {
     const folder = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
@@ -27,7 +27,7 @@ t.test(
     const inside = (file: string) => join(folder, file)
     const trust = (...authorities: readonly TestAuthority[]) =>
       writeFileSync(inside('trust.pem'), authorities.map(({ issued }) => issued.certificate).join(''))
-    // Made in advance: making keys blocks this process, and clients that answer no pings meanwhile are disconnected.
+    // Issue these in advance. Key generation blocks this process, and clients that miss pings in the meantime are disconnected.
     const issued = new Map(
       [old, young].map(authority => [
         authority,
@@ -104,11 +104,11 @@ t.test(
 
     const goesOn = async () => {
       const before = appended
-      await until('the load goes on', () => appended > before + 50)
+      await until('the load makes progress', () => appended > before + 50)
     }
     await goesOn()
     trust(old, young)
-    await until('all nodes trust both authorities, on both ports', () => names.every(isServed))
+    await until('all nodes trust both CAs on both ports', () => names.every(isServed))
     give(young)
     await until('the new certificates are served', async () => {
       const answers = names.map(name => client(young, name).lastToken())
@@ -116,7 +116,7 @@ t.test(
     })
     await goesOn()
     trust(young)
-    await until('the old authority is no longer trusted', () =>
+    await until('the old CA is no longer trusted', () =>
       client(old, 'node-3')
         .lastToken()
         .then(
@@ -131,7 +131,7 @@ t.test(
 
     await nodes.server('node-3').stop()
     await start('node-3')
-    await until('a node that starts now is let in', formed)
+    await until('a restarted node is accepted', formed)
     await client(young, 'node-3').append('after', 0, 1)
   }
 )

@@ -10,7 +10,7 @@ const CALL_DEADLINE_MS = 10_000
 const CLIENTS = 4
 const PAUSE_MS = 100
 
-/** Clients of many contexts, with a history for each context. */
+/** Runs clients against many contexts, and records a separate history for each context. */
 export class ContextHistories {
   readonly #histories: ReadonlyMap<string, History>
   readonly #calls = new Map<string, EventCalls>()
@@ -22,7 +22,7 @@ export class ContextHistories {
     this.#histories = new Map(cluster.names.map(name => [name, new History()]))
   }
 
-  /** Appends and reads in random contexts on random nodes, until `stop`. */
+  /** Starts appending to and reading from random contexts on random nodes, until `stop` is called. */
   start(): void {
     const { names } = this.cluster
     const random = new SeededRandom(1)
@@ -49,14 +49,14 @@ export class ContextHistories {
   }
 
   appendToAll(node: string): Promise<void> {
-    return this.cluster.each(`confirms an append on ${node}`, context => this.#append(node, context))
+    return this.cluster.each(`acknowledges an append on ${node}`, context => this.#append(node, context))
   }
 
   readAll(node: string): Promise<void> {
-    return this.cluster.each(`answers a read on ${node}`, context => this.#read(node, context))
+    return this.cluster.each(`serves a read on ${node}`, context => this.#read(node, context))
   }
 
-  /** Throws unless these nodes have the same events, which explain every answer. Resolves with the number of events. */
+  /** Throws unless these nodes have identical events that are consistent with every recorded response. Returns the number of events. */
   async judge(nodes: readonly string[]): Promise<number> {
     const copies = new Map<string, LoggedValue[][]>()
     await this.cluster.each('is read from all nodes', async context => {
@@ -69,7 +69,7 @@ export class ContextHistories {
     })
     let events = 0
     for (const [context, [log, ...others]] of copies) {
-      for (const other of others) assert.deepEqual(other, log, `the copies of ${context} differ`)
+      for (const other of others) assert.deepEqual(other, log, `the replicas of ${context} differ`)
       this.#histories.get(context)!.judge(log!)
       events += log!.length
     }

@@ -12,103 +12,117 @@ import { eventually } from '../retention/tiered-nodes.js'
 const NODES = ['node-1', 'node-2', 'node-3']
 const FIRST = '00000000000000000000.events'
 
-t.test('a node and a context come back with the commands of the manual, while a client writes', async t => {
-  const nodes = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '64KB' })
-  let isOver = false
-  t.teardown(() => {
-    isOver = true
-    return nodes.remove()
-  })
-  const first = `localhost:${(await nodes.ports('node-1')).internal}`
-  // Only node-1 votes in _admin, so that no command meets an election.
-  const properties = {
-    'axoniq.axonserver.autocluster.first': first,
-    'axoniq.axonserver.autocluster.contexts': 'orders'
-  }
-  await Promise.all(NODES.map(name => nodes.start(name, { properties })))
-  await until('all nodes have joined', async () => (await nodes.contexts('node-1'))[1]?.roles.length === 3)
-  await nodes.settled('node-1')
-  const { url } = nodes.server('node-1')
-  const manual = new Manual(['Delete, with a way back'], {
-    urlOf: () => url,
-    localise: command => `${command} -S ${url}`
-  })
-  const clientOf = (name: string) => {
-    const client = new EventClient(nodes.server(name).address, 'orders')
-    t.teardown(() => client.close())
-    return client
-  }
-  const at = (name: string, ...path: string[]) => join(nodes.server(name).directory, 'data', ...path)
-  const isPreserved = (name: string) => existsSync(at(name, 'orders/preserved/manifest'))
-  const inodes = (directory: string) => NODES.map(name => statSync(at(name, directory, FIRST)).ino)
+t.test(
+  'the documented commands restore a removed node and a deleted context while a client writes',
+  async t => {
+    const nodes = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '64KB' })
+    let isOver = false
+    t.teardown(() => {
+      isOver = true
+      return nodes.remove()
+    })
+    const first = `localhost:${(await nodes.ports('node-1')).internal}`
+    // Only node-1 votes in _admin, so that no command is interrupted by an election.
+    const properties = {
+      'axoniq.axonserver.autocluster.first': first,
+      'axoniq.axonserver.autocluster.contexts': 'orders'
+    }
+    await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+    await until('all nodes have joined', async () => (await nodes.contexts('node-1'))[1]?.roles.length === 3)
+    await nodes.settled('node-1')
+    const { url } = nodes.server('node-1')
+    const manual = new Manual(['Delete, with a way back'], {
+      urlOf: () => url,
+      localise: command => `${command} -S ${url}`
+    })
+    const clientOf = (name: string) => {
+      const client = new EventClient(nodes.server(name).address, 'orders')
+      t.teardown(() => client.close())
+      return client
+    }
+    const at = (name: string, ...path: string[]) => join(nodes.server(name).directory, 'data', ...path)
+    const isPreserved = (name: string) => existsSync(at(name, 'orders/preserved/manifest'))
+    const inodes = (directory: string) => NODES.map(name => statSync(at(name, directory, FIRST)).ino)
 
-  const writer = clientOf('node-1')
-  const confirmed: string[] = []
-  let attempts = 0
-  const write = async () => {
-    const ids = Array.from({ length: 4 }, () => `order-${attempts++}`)
-    await Promise.allSettled(ids.map(id => writer.append(id, 0, 1, 4000).then(() => confirmed.push(id))))
-    return isOver
-  }
-  const writing = until('the test ends', write, 600_000)
-  const moreEvents = (count = confirmed.length + 40) =>
-    until('events are confirmed', () => confirmed.length >= count)
-  await moreEvents()
-  await eventually(() =>
-    writer.unary('/io.axoniq.axonserver.grpc.event.EventStore/AppendSnapshot', testEvent(confirmed[0]!, 0))
-  )
-  for (const name of NODES) await eventually(() => clientOf(name).read(40))
-  const files = await eventually(async () => inodes('orders'))
-
-  await manual.runNext()
-  await until('node-3 has preserved its store', () => isPreserved('node-3'))
-  await moreEvents()
-  await manual.runNext()
-  await nodes.settled('node-1')
-  await nodes.kill('node-2')
-  await moreEvents()
-  await manual.runNext()
-  await until('the running nodes have preserved their stores', () => ['node-1', 'node-3'].every(isPreserved))
-  await manual.runNext({ eventually: true })
-  await nodes.start('node-2', { properties })
-  await nodes.settled('node-1')
-  await moreEvents()
-  isOver = true
-  await writing
-  t.same(manual.left, [])
-
-  const count = (await eventually(() => writer.lastToken())) + 1
-  const history = await eventually(() => writer.read(count))
-  const stored = new Set(history.map(({ aggregate }) => aggregate))
-  t.equal(stored.size, count, 'no event is there twice')
-  t.same(
-    confirmed.filter(id => !stored.has(id)),
-    [],
-    'no confirmed event is lost'
-  )
-  for (const client of NODES.map(clientOf)) {
-    t.equal(JSON.stringify(await eventually(() => client.read(count))), JSON.stringify(history))
-    t.same(await eventually(() => client.snapshots(confirmed[0]!)), [0])
-  }
-  t.same(inodes('orders.2'), files, 'each node has its own files still')
-
-  await t.test('a terminal asks for the name', { skip: process.platform !== 'linux' }, async t => {
-    const names = async () => (await nodes.contexts('node-1')).map(({ context }) => context)
-    const command = `delete-context -c orders -S ${url}`
-    t.match(
-      await atTerminal(command, 'yes'),
-      /cannot be undone.*Type orders to confirm.*Nothing was changed/s
+    const writer = clientOf('node-1')
+    const confirmed: string[] = []
+    let attempts = 0
+    const write = async () => {
+      const ids = Array.from({ length: 4 }, () => `order-${attempts++}`)
+      await Promise.allSettled(ids.map(id => writer.append(id, 0, 1, 4000).then(() => confirmed.push(id))))
+      return isOver
+    }
+    const writing = until('the test ends', write, 600_000)
+    const moreEvents = (count = confirmed.length + 40) =>
+      until('more events are acknowledged', () => confirmed.length >= count)
+    await moreEvents()
+    await eventually(() =>
+      writer.unary('/io.axoniq.axonserver.grpc.event.EventStore/AppendSnapshot', testEvent(confirmed[0]!, 0))
     )
-    t.same(await names(), ['_admin', 'orders'])
-    await atTerminal(command, 'orders')
-    t.same(await names(), ['_admin'])
-    await until('the files are gone', () => NODES.every(name => !existsSync(at(name, 'orders.2'))))
-    await until('no file has an aggregate id', () => NODES.every(name => !isInAnyFile('order-', at(name))))
-    t.match(await atTerminal(`${command} --yes`, ''), /Context orders does not exist/)
-  })
-})
+    for (const name of NODES) await eventually(() => clientOf(name).read(40))
+    const files = await eventually(async () => inodes('orders'))
 
-/** A file that vanishes during the search counts, so that the caller searches again. */
+    await manual.runNext()
+    await until('node-3 has preserved its store', () => isPreserved('node-3'))
+    await moreEvents()
+    await manual.runNext()
+    await nodes.settled('node-1')
+    await nodes.kill('node-2')
+    await moreEvents()
+    await manual.runNext()
+    await until('the running nodes have preserved their stores', () =>
+      ['node-1', 'node-3'].every(isPreserved)
+    )
+    await manual.runNext({ eventually: true })
+    await nodes.start('node-2', { properties })
+    await nodes.settled('node-1')
+    await moreEvents()
+    isOver = true
+    await writing
+    t.same(manual.left, [])
+
+    const count = (await eventually(() => writer.lastToken())) + 1
+    const history = await eventually(() => writer.read(count))
+    const stored = new Set(history.map(({ aggregate }) => aggregate))
+    t.equal(stored.size, count, 'no event is stored twice')
+    t.same(
+      confirmed.filter(id => !stored.has(id)),
+      [],
+      'no acknowledged event is lost'
+    )
+    for (const client of NODES.map(clientOf)) {
+      t.equal(JSON.stringify(await eventually(() => client.read(count))), JSON.stringify(history))
+      t.same(await eventually(() => client.snapshots(confirmed[0]!)), [0])
+    }
+    t.same(inodes('orders.2'), files, 'each node still has its original files')
+
+    await t.test(
+      'in a terminal, delete-context prompts for the context name',
+      { skip: process.platform !== 'linux' },
+      async t => {
+        const names = async () => (await nodes.contexts('node-1')).map(({ context }) => context)
+        const command = `delete-context -c orders -S ${url}`
+        t.match(
+          await atTerminal(command, 'yes'),
+          /cannot be undone.*Type orders to confirm.*Nothing was changed/s
+        )
+        t.same(await names(), ['_admin', 'orders'])
+        await atTerminal(command, 'orders')
+        t.same(await names(), ['_admin'])
+        await until('the files are deleted', () => NODES.every(name => !existsSync(at(name, 'orders.2'))))
+        await until('no file contains an aggregate id', () =>
+          NODES.every(name => !isInAnyFile('order-', at(name)))
+        )
+        t.match(await atTerminal(`${command} --yes`, ''), /Context orders does not exist/)
+      }
+    )
+  }
+)
+
+/**
+ * Returns whether any file under the directory contains the text. Also returns true if a file vanishes during the search, so that the
+ * caller retries.
+ */
 function isInAnyFile(text: string, directory: string): boolean {
   try {
     return readdirSync(directory, { recursive: true, encoding: 'utf8' })
@@ -119,7 +133,7 @@ function isInAnyFile(text: string, directory: string): boolean {
   }
 }
 
-/** Runs a command in a pseudo-terminal, and answers its question. Resolves with what the terminal shows. */
+/** Runs a command in a pseudo-terminal and types `answer` at its prompt. Returns the terminal output. */
 async function atTerminal(command: string, answer: string): Promise<string> {
   const env = { ...process.env, SHELL: '/bin/sh', NODE: process.execPath, SERVER: shippedServer() }
   const child = spawn('script', ['-qc', `"$NODE" "$SERVER" ${command}`, '/dev/null'], { env })

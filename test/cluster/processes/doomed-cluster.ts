@@ -18,7 +18,9 @@ const ACCESS = 'axoniq.axonserver.accesscontrol'
 const STREAM_POSITION = 5
 const DCB_APPEND = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Append'
 
-/** Three nodes with access control, of which node-1 will survive. Clients record their history in `default`; `seats` is a DCB context. */
+/**
+ * Three nodes with access control, of which only node-1 will survive. Clients record a history in `default`, and `seats` is a DCB context.
+ */
 export class DoomedCluster {
   readonly nodes = new ClusterProcesses({
     [`${ACCESS}.enabled`]: 'true',
@@ -58,7 +60,7 @@ export class DoomedCluster {
     })
   }
 
-  /** Forms the cluster, in which the doomed nodes join these contexts, and begins the load. */
+  /** Forms the cluster, with the doomed nodes as members of these contexts, and starts the load. */
   async form(contexts: string): Promise<void> {
     const properties = {
       'axoniq.axonserver.autocluster.first': `localhost:${(await this.nodes.ports('node-1')).internal}`,
@@ -74,7 +76,7 @@ export class DoomedCluster {
     await this.#readStream()
   }
 
-  /** Kills the nodes one after the other, with appends in between. So node-1 has all that was confirmed, and none of it may get lost. */
+  /** Kills the doomed nodes one at a time, with appends in between. node-1 then has every acknowledged event, so none may be lost. */
   async loseMajority(): Promise<void> {
     await this.nodes.kill('node-3')
     await this.storesEvents()
@@ -94,16 +96,16 @@ export class DoomedCluster {
     return (await fetch(this.nodes.server('node-1').url + path, { headers })).text()
   }
 
-  /** Waits until both contexts have confirmed appends that began after this call. */
+  /** Waits until both contexts have acknowledged appends that started after this call. */
   async storesEvents(): Promise<void> {
     for (let i = 0; i < 20; i++) {
       const before = this.#clients.lastOkMs
-      await until('an append is confirmed', () => this.#clients.lastOkMs > before)
+      await until('an append is acknowledged', () => this.#clients.lastOkMs > before)
     }
     await this.#claim(this.#seats++)
   }
 
-  /** Waits until `default` has three primaries again, and checks the history against the events of each. */
+  /** Waits until `default` has three primaries again, and checks the history against each node's events. */
   async judge(): Promise<void> {
     await this.#complete('default')
     for (const node of this.#called) node.isOpen = true
@@ -111,10 +113,17 @@ export class DoomedCluster {
     await this.#clients.stop()
     for (const name of NAMES) {
       const log = await this.#eventsOf(name)
-      this.t.doesNotThrow(() => this.#history.judge(log), `${name} has the history of ${log.length} events`)
+      this.t.doesNotThrow(
+        () => this.#history.judge(log),
+        `the ${log.length} events on ${name} match the history`
+      )
     }
     for (let seat = 0; seat < this.#seats; seat++) this.t.equal(await this.#claim(seat), 'taken')
-    this.t.equal(await this.#readStream(), STREAM_POSITION + 1, 'the persistent stream goes on where it was')
+    this.t.equal(
+      await this.#readStream(),
+      STREAM_POSITION + 1,
+      'the persistent stream resumes at its stored position'
+    )
     this.t.same(this.manual.left, [], 'every command was run')
   }
 
@@ -122,14 +131,14 @@ export class DoomedCluster {
     const calls = new EventCalls(this.nodes.server(name).address, { token: CLIENT_TOKEN })
     this.t.teardown(() => calls.close())
     let count = 0
-    await until(`${name} answers`, async () => {
+    await until(`${name} responds`, async () => {
       count = 1 + (await calls.lastToken(10_000).catch(() => -1))
       return count > 0
     })
     return calls.stream(0, count, 60_000, true)
   }
 
-  /** Opens a persistent stream, acknowledges `STREAM_POSITION`, and resolves with the first token that it got. */
+  /** Opens a persistent stream, acknowledges `STREAM_POSITION`, and returns the first token received. */
   async #readStream(): Promise<number | undefined> {
     const client = new BytesClient(this.nodes.server('node-1').address, 'default', { token: CLIENT_TOKEN })
     let call: ReturnType<BytesClient['duplex']> | undefined
@@ -159,7 +168,7 @@ export class DoomedCluster {
       criteria: [{ tags }]
     })
     let outcome: string | undefined
-    await until(`seat ${seat} is decided`, async () => {
+    await until(`the claim for seat ${seat} has a definite outcome`, async () => {
       outcome = await client.unary(DCB_APPEND, request).then(
         () => 'claimed',
         ({ message }: Error) => (/consistency/i.test(message) ? 'taken' : undefined)

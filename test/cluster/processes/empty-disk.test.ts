@@ -22,7 +22,7 @@ t.test(
     mkdirSync(wiped.directory)
     const calls = new EventCalls(leader.grpcAddress)
     const appended = await calls.append({ values: [1, 2, 3], aggregate: 1, firstSequence: 0 }, CALL_MS)
-    t.equal(appended.code, '', 'the other nodes go on')
+    t.equal(appended.code, '', 'the other nodes keep accepting appends')
     calls.close()
     await wiped.start()
     await processes.serving(60_000)
@@ -36,36 +36,33 @@ t.test(
   }
 )
 
-t.test(
-  'a member that has lost only its journal keeps its events, and comes back as a new member',
-  async t => {
-    const processes = await RaftProcesses.start()
-    t.teardown(() => processes.remove())
-    const leader = await processes.leader()
-    const member = processes.nodes.find(node => node !== leader)!
-    const events = join(member.directory, 'data/default')
-    const client = new EventClient(leader.grpcAddress)
-    await client.append('a', 0, 3)
-    client.close()
-    await until(
-      async () =>
-        existsSync(events) && sizesIn(events).some(([name, size]) => name.endsWith('.events') && size > 0)
-    )
-    const oldId = (await member.status())!.self
-    await member.kill()
-    const before = sizesIn(events)
-    rmSync(join(member.directory, 'data/_journal'), { recursive: true })
-    const others = processes.nodes.filter(node => node !== member)
-    for (const node of others) await node.kill()
-    await member.start()
-    await until(async () => /journal was lost/.test(member.output))
-    t.same(sizesIn(events), before, 'nothing is touched while this may be the last copy')
-    await Promise.all(others.map(node => node.start()))
-    await processes.serving(60_000)
-    t.ok((await member.status())!.membership.removed?.includes(oldId))
-    t.equal(await member.probe.command('lastToken'), 2)
-  }
-)
+t.test('a member that has lost only its journal keeps its events and rejoins as a new member', async t => {
+  const processes = await RaftProcesses.start()
+  t.teardown(() => processes.remove())
+  const leader = await processes.leader()
+  const member = processes.nodes.find(node => node !== leader)!
+  const events = join(member.directory, 'data/default')
+  const client = new EventClient(leader.grpcAddress)
+  await client.append('a', 0, 3)
+  client.close()
+  await until(
+    async () =>
+      existsSync(events) && sizesIn(events).some(([name, size]) => name.endsWith('.events') && size > 0)
+  )
+  const oldId = (await member.status())!.self
+  await member.kill()
+  const before = sizesIn(events)
+  rmSync(join(member.directory, 'data/_journal'), { recursive: true })
+  const others = processes.nodes.filter(node => node !== member)
+  for (const node of others) await node.kill()
+  await member.start()
+  await until(async () => /journal was lost/.test(member.output))
+  t.same(sizesIn(events), before, 'the files are untouched while they may be the last copy')
+  await Promise.all(others.map(node => node.start()))
+  await processes.serving(60_000)
+  t.ok((await member.status())!.membership.removed?.includes(oldId))
+  t.equal(await member.probe.command('lastToken'), 2)
+})
 
 function sizesIn(directory: string): [string, number][] {
   return readdirSync(directory).map(name => [name, statSync(join(directory, name)).size])
@@ -74,7 +71,7 @@ function sizesIn(directory: string): [string, number][] {
 async function until(holds: () => Promise<boolean>): Promise<void> {
   const endMs = performance.now() + DEADLINE_MS
   while (!(await holds())) {
-    if (performance.now() > endMs) throw new Error(`not within ${DEADLINE_MS} ms`)
+    if (performance.now() > endMs) throw new Error(`Timed out after ${DEADLINE_MS} ms`)
     await new Promise(resolve => setTimeout(resolve, 50))
   }
 }

@@ -7,11 +7,11 @@ import type { Outcome } from './history.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 const bytes = (message: Buffer) => message
-/** Codes for not the leader, no leader, and a taken sequence number: the append was certainly not stored. */
+/** Error codes that guarantee that an append was not stored: not the leader, no leader, and sequence number conflict. */
 const REFUSALS = new Set(['AXONIQ-1100', 'AXONIQ-2100', 'AXONIQ-2000'])
 
 export interface NumberedAppend {
-  /** Unique numbers; each is stored as one event. */
+  /** Unique numbers, each of which is stored as one event. */
   readonly values: readonly number[]
   readonly aggregate: number
   readonly firstSequence: number
@@ -19,13 +19,13 @@ export interface NumberedAppend {
 
 export interface AppendAnswer {
   readonly outcome: Outcome
-  /** AXONIQ code or gRPC status of what went wrong. */
+  /** The AXONIQ code or gRPC status of the failure, or an empty string on success. */
   readonly code: string
-  /** The expected sequence number, when the append was refused because it had another one. */
+  /** The sequence number that the server expected, if the append was rejected for a conflict. */
   readonly expected?: number
 }
 
-/** A node's event store as clients call it, with numbers for events and aggregates. */
+/** A client for a node's event store that represents events and aggregates as numbers. */
 export class EventCalls {
   readonly #client: Client
   #metadata = new Metadata()
@@ -39,7 +39,7 @@ export class EventCalls {
     })
   }
 
-  /** The calls that begin from now on go to this context. */
+  /** Sets the context for subsequent calls. */
   in(context: string): this {
     this.#metadata = this.#metadata.clone()
     this.#metadata.set('AxonIQ-Context', context)
@@ -62,7 +62,9 @@ export class EventCalls {
     })
   }
 
-  /** −1 when there are no events. Rejects when the answer may miss confirmed events. */
+  /**
+   * Returns the last token, or -1 if there are no events. Rejects if the node cannot guarantee that it has seen all acknowledged events.
+   */
   lastToken(deadlineMs: number): Promise<number> {
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + deadlineMs }
@@ -79,7 +81,10 @@ export class EventCalls {
     })
   }
 
-  /** Up to `count` events from a token on, as the node has them now. With `needsAll`, a stream that fails before that rejects. */
+  /**
+   * Streams up to `count` events, starting at token `from`, without a read barrier. If the stream fails, returns the events received so
+   * far, but rejects if there are none or `needsAll` is set.
+   */
   stream(from: number, count: number, deadlineMs: number, needsAll = false): Promise<LoggedValue[]> {
     return new Promise((resolve, reject) => {
       const values: LoggedValue[] = []

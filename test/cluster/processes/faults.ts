@@ -8,7 +8,7 @@ export interface FaultContext {
   readonly random: SeededRandom
 }
 
-/** Causes a fault for a while and undoes it. Resolves with a description. */
+/** Injects a fault for a while and then reverts it. Returns a description for the log. */
 export type Fault = (context: FaultContext) => Promise<string>
 
 const HELD = { delayMs: 0, held: true }
@@ -115,7 +115,7 @@ async function during(
   await heal(context)
 }
 
-/** The leader, or any node when there is no leader. */
+/** Returns the leader, or a random node if there is no leader. */
 async function target({ processes, random }: FaultContext): Promise<RaftProcess> {
   return (await processes.findLeader()) ?? processes.nodes[random.below(processes.nodes.length)]!
 }

@@ -16,11 +16,11 @@ export interface HistoryClientsOptions {
   readonly random: SeededRandom
   readonly appenders: number
   readonly readers: number
-  /** Pause between two operations of one client. */
+  /** Pause between consecutive operations of one client. */
   readonly pauseMs: number
 }
 
-/** Clients that append, read and stream during the faults, and record each answer. */
+/** Clients that append, read and stream while faults are injected, and record each response in a history. */
 export class HistoryClients {
   readonly #calls = new Map<string, { readonly address: string; readonly calls: EventCalls }>()
   readonly #codes = new Map<string, number>()
@@ -29,7 +29,7 @@ export class HistoryClients {
   #nextAggregate = SHARED_AGGREGATES
   #isOver = false
   #working: Promise<unknown> = Promise.resolve()
-  /** When an append was last acknowledged, by the clock of the process. */
+  /** When an append was last acknowledged, according to `performance.now()`. */
   lastOkMs = 0
   /** The longest time between two acknowledged appends. */
   longestGapMs = 0
@@ -58,7 +58,7 @@ export class HistoryClients {
     for (const { calls } of this.#calls.values()) calls.close()
   }
 
-  /** One client, on its own aggregate or on one that it shares with other clients. */
+  /** Runs one appending client, either on its own aggregate or on one that it shares with other clients. */
   async #append(shared: number | undefined): Promise<void> {
     let node = this.#anyNode()
     let own = { aggregate: this.#nextAggregate++, next: 0 }
@@ -72,9 +72,9 @@ export class HistoryClients {
         if (shared === undefined) own.next = next
         else this.#sharedNext[shared] = Math.max(this.#sharedNext[shared]!, next)
       } else {
-        // An append of unknown outcome may still be stored later, so the client goes on with a new aggregate.
+        // An append with an unknown outcome may still be stored later, so the client switches to a new aggregate.
         if (outcome.kind === 'unknown') own = { aggregate: this.#nextAggregate++, next: 0 }
-        // Another client was faster, or an append of unknown outcome was stored.
+        // Either another client won the race, or an append with an unknown outcome was stored.
         if (expected !== undefined && shared !== undefined) this.#sharedNext[shared] = expected
         else node = this.#anyNode()
       }
@@ -104,7 +104,7 @@ export class HistoryClients {
     this.lastOkMs = nowMs
   }
 
-  /** Reads at a primary are linearizable. A backup that is left alone may answer with old data. */
+  /** Runs one reading client. It uses only primaries, whose reads are linearizable; an isolated backup may return stale data. */
   async #read(): Promise<void> {
     while (!this.#isOver) {
       const node = this.#anyNode(this.options.processes.core)
@@ -140,7 +140,7 @@ export class HistoryClients {
     return nodes[this.options.random.below(nodes.length)]!
   }
 
-  /** A node that was started again listens on another port. */
+  /** Returns the client for a node, or undefined if the node is down. A restarted node listens on a new port and needs a new client. */
   #callsOf(node: Target): EventCalls | undefined {
     if (!node.isOpen) return undefined
     const known = this.#calls.get(node.name)

@@ -6,7 +6,7 @@ import { History, type Outcome } from './history.js'
 const OK: Outcome = { kind: 'ok' }
 const UNKNOWN: Outcome = { kind: 'unknown' }
 
-t.test('a history that a correct store can produce is accepted', async t => {
+t.test('accepts a history that a correct store can produce', async t => {
   const history = new History()
   const first = append(history, [1, 2], 0)
   const read = history.invoke({ kind: 'read' })
@@ -19,7 +19,7 @@ t.test('a history that a correct store can produce is accepted', async t => {
   const last = append(history, [5], 0)
   history.end(last, OK)
   const without = history.judge(log([1, 0], [2, 0], [5, 0]))
-  t.equal(without.logLength, 3, 'an append of unknown outcome may be missing')
+  t.equal(without.logLength, 3, 'an append with an unknown outcome may be missing')
   history.streamed({ from: 1, values: [2, 3] })
   const judged = history.judge(log([1, 0], [2, 0], [3, 1], [5, 0]))
   t.match(judged.counts, { ok: 3, fail: 1, unknown: 1, reads: 1 })
@@ -43,7 +43,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'a refused append that is in the log',
+    'a rejected append that is in the log',
     'appended once',
     history => {
       history.end(append(history, [1], 0), { kind: 'fail' })
@@ -51,7 +51,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'a transaction that was torn apart',
+    'a transaction whose events are not contiguous',
     'token matches position',
     history => {
       const torn = append(history, [1, 2], 0)
@@ -62,7 +62,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'an append that began after another was acknowledged and stands before it',
+    'an append that is ordered before one that was acknowledged before it started',
     'linearizable appends',
     history => {
       history.end(append(history, [1], 0), OK)
@@ -71,7 +71,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'a read that does not see what was acknowledged before it began',
+    'a read that misses an append acknowledged before it started',
     'linearizable reads',
     history => {
       history.end(append(history, [1], 0), OK)
@@ -80,7 +80,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'a read after another that sees less',
+    'a read that sees less than an earlier read',
     'linearizable reads',
     history => {
       append(history, [1, 2], 0)
@@ -99,7 +99,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'a stream with a hole',
+    'a stream with a gap',
     'gapless scans',
     history => {
       history.end(append(history, [1, 2, 3], 0), OK)
@@ -108,7 +108,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
     }
   ],
   [
-    'an aggregate whose sequence numbers have a hole',
+    'an aggregate whose sequence numbers have a gap',
     'gapless sequence numbers',
     history => {
       history.end(append(history, [1, 2], 0), OK)
@@ -121,7 +121,7 @@ const illegal: [claim: string, rule: Invariant, make: (history: History) => Logg
 ]
 
 for (const [claim, rule, make] of illegal) {
-  t.test(`${claim} is found`, async t => {
+  t.test(`detects ${claim}`, async t => {
     const history = new History()
     const final = make(history)
     t.throws(() => history.judge(final), { message: new RegExp(`^${rule}: `) })
@@ -132,7 +132,7 @@ function append(history: History, values: number[], aggregate: number) {
   return history.invoke({ kind: 'append', values, aggregate, expected: undefined })
 }
 
-/** Numbers the values of each aggregate 0, 1, 2... */
+/** Builds a log in which the values of each aggregate get consecutive sequence numbers from 0. */
 function log(...values: [value: number, aggregate: number][]): LoggedValue[] {
   const next = new Map<number, number>()
   return values.map(([value, aggregate]) => {

@@ -12,7 +12,7 @@ export interface Invocation {
   readonly place: number
 }
 
-/** Values that a stream delivered without a read barrier. The stream may be behind, but it must match a part of the log. */
+/** Values that a stream delivered without a read barrier. The stream may lag, but must match a contiguous range of the log. */
 interface Piece {
   readonly from: number
   readonly values: readonly number[]
@@ -22,7 +22,7 @@ type Step =
   | { readonly kind: 'invoked'; readonly invocation: Invocation }
   | { readonly kind: 'ended'; readonly invocation: Invocation; readonly outcome: Outcome }
 
-/** The requests and answers of all clients of one process, in the order in which they happened. */
+/** The requests and responses of all clients in this process, in real-time order. */
 export class History {
   readonly #steps: Step[] = []
   readonly #pieces: Piece[] = []
@@ -48,8 +48,8 @@ export class History {
   }
 
   /**
-   * Checks the history against the log that all replicas have in the end. The log gives the total order, so each operation costs the same.
-   * Throws at the first broken rule.
+   * Checks the history against the final log of the replicas, and throws at the first violation. The log provides the total order, so
+   * checking takes constant time per operation.
    */
   judge(log: readonly LoggedValue[]): HistoryChecker {
     const checker = new HistoryChecker()
@@ -71,7 +71,7 @@ interface Judging {
   readonly at: number
   readonly checker: HistoryChecker
   readonly places: ReadonlyMap<number, number>
-  /** The greatest possible length of the log at each step. */
+  /** The maximum possible length of the log at each step. */
   readonly known: readonly number[]
   readonly record: OperationRecord
 }
@@ -85,7 +85,7 @@ function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, judging: Ju
     demand(
       token !== undefined,
       'appended once',
-      () => `value ${request.values[0]} was acknowledged and is lost`
+      () => `value ${request.values[0]} was acknowledged but is missing`
     )
     checker.complete(record, { kind: 'ok', token })
   } else {
@@ -93,13 +93,13 @@ function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, judging: Ju
     demand(
       length <= known[at]!,
       'linearizable reads',
-      () => `a read saw ${length} values when at most ${known[at]} were asked for`
+      () => `a read saw ${length} values, but at most ${known[at]} had been requested`
     )
     checker.complete(record, { kind: 'ok', token: length })
   }
 }
 
-/** The greatest possible length of the log at each step: it can not contain a value before its append was requested. */
+/** Returns the maximum possible length of the log at each step. The log cannot contain a value before its append was requested. */
 function knownLengths(steps: readonly Step[], log: readonly LoggedValue[]): number[] {
   const askedAt = new Map<number, number>()
   steps.forEach(({ kind, invocation: { request } }, at) => {
@@ -120,7 +120,7 @@ function checkPiece({ from, values }: Piece, places: ReadonlyMap<number, number>
     demand(
       place === from + i,
       'gapless scans',
-      () => `a stream from ${from} had value ${value} at ${from + i}, it is at ${place}`
+      () => `a stream from ${from} had value ${value} at token ${from + i}, but the log has it at ${place}`
     )
   })
 }

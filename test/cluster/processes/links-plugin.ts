@@ -2,14 +2,21 @@ import { definePlugin } from '../../../src/kernel/index.js'
 import { type PeerAddress, PeerLink } from '../../../src/peers/index.js'
 
 /**
- * Makes a node connect to the others through proxies that a test controls. Listed in `myelin.plugins` before the plugins that call
- * `PeerLink.know`.
+ * Makes a node connect to its peers through proxies that the test controls. Must be listed in `myelin.plugins` before the plugins that call
+ * `PeerLink.setMembers`.
  */
 export default definePlugin({
   name: 'links',
   version: '1.0.0',
   kernel: '*',
-  config: [{ name: 'links.addresses', type: 'list', default: '', doc: 'Of other nodes, as name=host:port.' }],
+  config: [
+    {
+      name: 'links.addresses',
+      type: 'list',
+      default: '',
+      doc: 'Proxy addresses of the other nodes, as name=host:port.'
+    }
+  ],
   requires: [PeerLink],
   start: ({ services, settings }) => {
     const link = services.get(PeerLink)

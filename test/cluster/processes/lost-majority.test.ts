@@ -5,69 +5,75 @@ import { until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { CLIENT_TOKEN, DoomedCluster, LOST } from './doomed-cluster.js'
 
-t.test('a cluster loses two of three nodes under load, and the old nodes cannot return', async t => {
-  const rescue = t.testdir({ 'node-2': {}, 'node-3': {} })
-  const cluster = new DoomedCluster(t, 'A majority lost for good')
-  const { nodes, manual } = cluster
-  await cluster.form('_admin,default,seats')
-  await cluster.loseMajority()
-  await until('health names the command', async () =>
-    (await cluster.get('/actuator/health')).includes('myelin continue-alone -S http://localhost')
-  )
-  await nodes.server('node-1').waitFor(/myelin continue-alone/, 90_000)
-  t.match((await nodes.run('node-1', 'continue-alone', '--yes', '-t', CLIENT_TOKEN)).errors, / 403 /)
-  t.match(await cluster.run('continue-alone'), { exitCode: 1, errors: /Nothing was changed/ })
-  t.match(await cluster.run('continue-alone', '--dry-run', '--yes'), {
-    exitCode: 0,
-    output: /would continue/
-  })
-  t.equal(await cluster.get('/v1/recoveries'), '[]')
-  await manual.runNext({ input: 'node-1\n' })
-  await cluster.storesEvents()
-  t.match((await cluster.run('continue-alone', '--yes')).errors, /still has a quorum/)
+t.test(
+  'a cluster recovers from losing two of three nodes under load, and the old nodes cannot return',
+  async t => {
+    const rescue = t.testdir({ 'node-2': {}, 'node-3': {} })
+    const cluster = new DoomedCluster(t, 'A majority lost for good')
+    const { nodes, manual } = cluster
+    await cluster.form('_admin,default,seats')
+    await cluster.loseMajority()
+    await until('the health report names the recovery command', async () =>
+      (await cluster.get('/actuator/health')).includes('myelin continue-alone -S http://localhost')
+    )
+    await nodes.server('node-1').waitFor(/myelin continue-alone/, 90_000)
+    t.match((await nodes.run('node-1', 'continue-alone', '--yes', '-t', CLIENT_TOKEN)).errors, / 403 /)
+    t.match(await cluster.run('continue-alone'), { exitCode: 1, errors: /Nothing was changed/ })
+    t.match(await cluster.run('continue-alone', '--dry-run', '--yes'), {
+      exitCode: 0,
+      output: /would continue/
+    })
+    t.equal(await cluster.get('/v1/recoveries'), '[]')
+    await manual.runNext({ input: 'node-1\n' })
+    await cluster.storesEvents()
+    t.match((await cluster.run('continue-alone', '--yes')).errors, /still has a quorum/)
 
-  // If the survivor answers too late for the start, the node ends a moment afterwards.
-  const lastWords = LOST.map(name =>
-    nodes.start(name).then(server => server.exited.then(() => server.output), String)
-  )
-  for (const words of await Promise.all(lastWords))
-    t.match(words, /node-1 has recovered this cluster from quorum loss/)
+    // If the survivor responds too late to prevent startup, the node exits shortly afterwards.
+    const lastWords = LOST.map(name =>
+      nodes.start(name).then(server => server.exited.then(() => server.output), String)
+    )
+    for (const words of await Promise.all(lastWords))
+      t.match(words, /node-1 has recovered this cluster from quorum loss/)
 
-  for (const name of LOST)
-    cpSync(join(nodes.server(name).directory, 'data'), join(rescue, name, 'data'), { recursive: true })
-  for (const name of LOST) rmSync(join(nodes.server(name).directory, 'data'), { recursive: true })
-  await Promise.all(LOST.map(name => nodes.start(name)))
-  for (let i = 0; i < 3; i++) await manual.runNext({ eventually: true })
-  const [, property] = /^start --(.+)=/.exec(manual.takeNext())!
-  await cluster.judge()
+    for (const name of LOST)
+      cpSync(join(nodes.server(name).directory, 'data'), join(rescue, name, 'data'), { recursive: true })
+    for (const name of LOST) rmSync(join(nodes.server(name).directory, 'data'), { recursive: true })
+    await Promise.all(LOST.map(name => nodes.start(name)))
+    for (let i = 0; i < 3; i++) await manual.runNext({ eventually: true })
+    const [, property] = /^start --(.+)=/.exec(manual.takeNext())!
+    await cluster.judge()
 
-  const [{ lostCluster }] = JSON.parse(await cluster.get('/v1/recoveries'))
-  const rescued = await nodes.start('rescued', {
-    directory: join(rescue, 'node-2'),
-    properties: { [property!]: lostCluster }
-  })
-  const reader = new EventClient(rescued.address, 'default', CLIENT_TOKEN)
-  t.teardown(() => reader.close())
-  t.equal((await reader.read(10)).length, 10, 'the old directories can still be read')
-})
-
-t.test('contexts lose two of three nodes under load, which return as new members', async t => {
-  const cluster = new DoomedCluster(t, 'One context without its majority')
-  const { nodes, manual } = cluster
-  await cluster.form('default,seats')
-  await cluster.loseMajority()
-  await until('health names the command', async () =>
-    (await cluster.get('/actuator/health')).includes('myelin continue-alone -c default -S')
-  )
-  await manual.runNext({ input: 'node-1\n' })
-  t.equal((await cluster.run('continue-alone', '-g', 'seats', '--yes')).errors, '')
-  await cluster.storesEvents()
-
-  await Promise.all(LOST.map(name => nodes.start(name)))
-  for (const name of LOST) {
-    const names = () => readdirSync(join(nodes.server(name).directory, 'data'))
-    await until(`${name} has set its copy aside`, () => names().some(file => file === '_quarantine'))
-    await manual.runNext()
+    const [{ lostCluster }] = JSON.parse(await cluster.get('/v1/recoveries'))
+    const rescued = await nodes.start('rescued', {
+      directory: join(rescue, 'node-2'),
+      properties: { [property!]: lostCluster }
+    })
+    const reader = new EventClient(rescued.address, 'default', CLIENT_TOKEN)
+    t.teardown(() => reader.close())
+    t.equal((await reader.read(10)).length, 10, 'the old directories can still be read')
   }
-  await cluster.judge()
-})
+)
+
+t.test(
+  'contexts recover from losing two of three nodes under load, and those nodes return as new members',
+  async t => {
+    const cluster = new DoomedCluster(t, 'One context without its majority')
+    const { nodes, manual } = cluster
+    await cluster.form('default,seats')
+    await cluster.loseMajority()
+    await until('the health report names the recovery command', async () =>
+      (await cluster.get('/actuator/health')).includes('myelin continue-alone -c default -S')
+    )
+    await manual.runNext({ input: 'node-1\n' })
+    t.equal((await cluster.run('continue-alone', '-g', 'seats', '--yes')).errors, '')
+    await cluster.storesEvents()
+
+    await Promise.all(LOST.map(name => nodes.start(name)))
+    for (const name of LOST) {
+      const names = () => readdirSync(join(nodes.server(name).directory, 'data'))
+      await until(`${name} has quarantined its replica`, () => names().some(file => file === '_quarantine'))
+      await manual.runNext()
+    }
+    await cluster.judge()
+  }
+)

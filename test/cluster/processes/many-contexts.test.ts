@@ -5,44 +5,47 @@ import { ManyContexts, NEWCOMER, NODES } from './many-contexts.js'
 
 const CONTEXTS = process.env.CI_FULL === '1' ? 1000 : 60
 
-t.test(`${CONTEXTS} contexts lose nothing through kills, a rolling restart and a fourth node`, async t => {
-  const cluster = new ManyContexts(CONTEXTS)
-  const { nodes } = cluster
-  const clients = new ContextHistories(cluster)
-  t.teardown(async () => {
-    await clients.close()
-    await nodes.remove()
-  })
-  await cluster.form()
-  t.pass('the cluster is formed')
-  clients.start()
+t.test(
+  `${CONTEXTS} contexts lose nothing across kills, a rolling restart and the addition of a fourth node`,
+  async t => {
+    const cluster = new ManyContexts(CONTEXTS)
+    const { nodes } = cluster
+    const clients = new ContextHistories(cluster)
+    t.teardown(async () => {
+      await clients.close()
+      await nodes.remove()
+    })
+    await cluster.form()
+    t.pass('the cluster is formed')
+    clients.start()
 
-  for (const node of NODES) {
-    await nodes.kill(node)
-    await cluster.ledWithout(node)
-    await clients.appendToAll(NODES.find(other => other !== node)!)
-    await nodes.start(node, { startDeadlineMs: cluster.deadlineMs })
-    await clients.readAll(node)
-    t.pass(`all contexts store events while ${node} is killed, and it catches up`)
+    for (const node of NODES) {
+      await nodes.kill(node)
+      await cluster.ledWithout(node)
+      await clients.appendToAll(NODES.find(other => other !== node)!)
+      await nodes.start(node, { startDeadlineMs: cluster.deadlineMs })
+      await clients.readAll(node)
+      t.pass(`all contexts accept appends while ${node} is down, and it catches up afterwards`)
+    }
+
+    for (const node of NODES) {
+      await nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
+      await nodes.start(node, { startDeadlineMs: cluster.deadlineMs })
+      await cluster.ready(node)
+      t.pass(`${node} is restarted`)
+    }
+
+    await cluster.grow()
+    await clients.stop()
+    const events = await clients.judge([...NODES, NEWCOMER])
+    t.ok(
+      events >= 2 * NODES.length * CONTEXTS,
+      `four nodes have the same ${events} events, consistent with all responses`
+    )
   }
+)
 
-  for (const node of NODES) {
-    await nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
-    await nodes.start(node, { startDeadlineMs: cluster.deadlineMs })
-    await cluster.ready(node)
-    t.pass(`${node} is restarted`)
-  }
-
-  await cluster.grow()
-  await clients.stop()
-  const events = await clients.judge([...NODES, NEWCOMER])
-  t.ok(
-    events >= 2 * NODES.length * CONTEXTS,
-    `four nodes have the same ${events} events, which explain all answers`
-  )
-})
-
-t.test('a node warns when its limit of open files is low for its contexts', async t => {
+t.test('a node warns if its open file limit is low for its number of contexts', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const server = await nodes.start('node-1', {

@@ -9,7 +9,7 @@ export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const NEWCOMER = 'node-4'
 const CALLS_AT_ONCE = 16
 
-/** Nodes, by default three, with many contexts, each in a replication group of its own. */
+/** A cluster, of three nodes by default, with many contexts that each have their own replication group. */
 export class ManyContexts {
   readonly nodes = new ClusterProcesses()
   readonly names: readonly string[]
@@ -25,7 +25,7 @@ export class ManyContexts {
     this.deadlineMs = 120_000 + 500 * count
   }
 
-  /** Starts empty nodes with a template, and waits until all have all contexts. */
+  /** Starts empty nodes with a cluster template, and waits until every node has every context. */
   async form(): Promise<void> {
     const { nodes = NODES } = this.options
     const roles = nodes.map(node => ({ node, role: 'PRIMARY' }))
@@ -47,7 +47,7 @@ export class ManyContexts {
     await this.#haveMembers(nodes.length)
   }
 
-  /** Starts a node again that has been stopped. */
+  /** Restarts a stopped node. */
   start(node: string): Promise<ServerProcess> {
     return this.nodes.start(node, this.options)
   }
@@ -68,16 +68,20 @@ export class ManyContexts {
 
   ledWithout(lost: string): Promise<void> {
     const other = NODES.find(node => node !== lost)!
-    return this.#all(`are led without ${lost}`, other, ({ leader }) => leader !== null && leader !== lost)
+    return this.#all(
+      `have a leader other than ${lost}`,
+      other,
+      ({ leader }) => leader !== null && leader !== lost
+    )
   }
 
-  /** Waits as an operator does between two restarts. */
+  /** Waits until a node is ready, as an operator would between restarts. */
   async ready(node: string): Promise<void> {
     const url = `${this.nodes.server(node).url}/actuator/health/readiness`
     await this.#until(`${node} is ready`, async () => (await fetch(url)).ok)
   }
 
-  /** Repeats the attempt for each context until it resolves with true. */
+  /** Retries `attempt` for each context until it returns true. */
   async each(what: string, attempt: (context: string) => Promise<boolean>): Promise<void> {
     const waiting = this.names.values()
     const work = async () => {
@@ -102,7 +106,7 @@ export class ManyContexts {
     })
   }
 
-  /** Asks more seldom with more contexts, because each answer costs the node more. */
+  /** Polls less often when there are more contexts, because each response costs the node more. */
   #until(what: string, holds: () => Promise<boolean>): Promise<void> {
     return until(
       what,

@@ -5,7 +5,7 @@ import { Application } from './application.js'
 
 const names = ['a', 'b', 'c']
 
-/** Sends one command after the other and records failures. */
+/** Continuously sends commands, one at a time, and records the failures. */
 class Caller {
   readonly problems: string[] = []
   sent = 0
@@ -75,7 +75,7 @@ t.test('clients on three nodes lose no command during a rolling restart', async 
     await nodes.settled(name)
     t.ok(
       callers.every(({ sent }, index) => sent > before[index]!),
-      `callers go on while ${name} restarts`
+      `callers make progress while ${name} restarts`
     )
   }
   for (const caller of callers) await caller.stop()
@@ -87,5 +87,5 @@ t.test('clients on three nodes lose no command during a rolling restart', async 
   )
   const sent = callers.reduce((sum, caller) => sum + caller.sent, 0)
   t.equal(worker.handled.length, sent)
-  t.equal(new Set(worker.handled).size, sent, 'and none is handled twice')
+  t.equal(new Set(worker.handled).size, sent, 'no command is handled twice')
 })

@@ -5,7 +5,7 @@ import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { appendOnce, becomes } from '../../support/repeated.js'
 
-t.test('nodes get new names and ports: one while the others run, then all at once', async t => {
+t.test('nodes can get new names and ports, either one while the others run or all at once', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const fileOf = (name: string) => join(nodes.server(name).directory, 'recovery.json')
@@ -25,7 +25,7 @@ t.test('nodes get new names and ports: one while the others run, then all at onc
     await nodes.settled(first)
     const client = new EventClient(nodes.server(first).address)
     await appendOnce(client, 'order', events++, 1)
-    await t.resolves(becomes('all events are there', () => client.lastToken(), events - 1))
+    await t.resolves(becomes('all events are present', () => client.lastToken(), events - 1))
     client.close()
   }
   const properties = {

@@ -10,7 +10,7 @@ const seed = Number(process.env.NEMESIS_SEED ?? Date.now() % 1_000_000)
 
 t.setTimeout((minutes + 5) * 60_000)
 t.test(
-  'networks that exist at the same time have different addresses',
+  'networks that exist concurrently have different addresses',
   { skip: Namespaces.refusal() ?? false },
   async t => {
     const [one, other] = [Namespaces.create(1), Namespaces.create(1)]
@@ -22,7 +22,7 @@ t.test(
   'three processes stay consistent while packets between their machines are dropped',
   { skip: Namespaces.refusal() ?? false },
   async t => {
-    t.comment(`seed ${seed}; again with NEMESIS_SEED=${seed}`)
+    t.comment(`seed ${seed}; repeat with NEMESIS_SEED=${seed}`)
     const network = Namespaces.create(NODES)
     t.teardown(() => network.remove())
     const places = network.names.map((_, i) => ({ host: network.address(i), prefix: network.prefix(i) }))
@@ -35,14 +35,21 @@ t.test(
       throw error
     })
     t.comment(JSON.stringify(report, null, 2))
-    t.ok(report.longestGapMs < 30_000, `no more than ${report.longestGapMs} ms without an acknowledgement`)
+    t.ok(
+      report.longestGapMs < 30_000,
+      `the longest gap between acknowledgements was ${report.longestGapMs} ms`
+    )
     t.notMatch(
       Object.keys(report.codes).join(),
       /AXONIQ-(0001|9000)/,
-      'no client was told of a bug or of damage'
+      'no client got an internal error or a corruption error'
     )
     t.ok(report.operations.ok > minutes * 300, `${report.operations.ok} operations were acknowledged`)
-    t.strictSame(Object.keys(report.faults).sort(), Object.keys(faults).sort(), 'each kind of cut happened')
+    t.strictSame(
+      Object.keys(report.faults).sort(),
+      Object.keys(faults).sort(),
+      'every kind of partition occurred'
+    )
   }
 )
 
@@ -53,7 +60,7 @@ function cutsOf(network: Namespaces): Readonly<Record<string, Fault>> {
     for (const [one, other] of cuts) network.heal(one, other)
   }
   return {
-    'the leader alone': async context => {
+    'isolate the leader': async context => {
       const leader = await leaderOf(context)
       await during(
         context,
@@ -61,7 +68,7 @@ function cutsOf(network: Namespaces): Readonly<Record<string, Fault>> {
       )
       return String(leader)
     },
-    'a follower alone': async context => {
+    'isolate a follower': async context => {
       const follower = ((await leaderOf(context)) + 1) % NODES
       await during(
         context,
@@ -69,13 +76,13 @@ function cutsOf(network: Namespaces): Readonly<Record<string, Fault>> {
       )
       return String(follower)
     },
-    'the leader reaches one of two': async context => {
+    'cut the leader off from one follower': async context => {
       const leader = await leaderOf(context)
       const other = (leader + 1 + context.random.below(2)) % NODES
       await during(context, [[leader, other]])
       return `${leader} | ${other}`
     },
-    'everybody alone': async context => {
+    'isolate every node': async context => {
       await during(context, [
         [0, 1],
         [1, 2],
@@ -83,7 +90,7 @@ function cutsOf(network: Namespaces): Readonly<Record<string, Fault>> {
       ])
       return 'all'
     },
-    'cable of the leader pulled': async context => {
+    "take the leader's network link down": async context => {
       const leader = await leaderOf(context)
       network.setLink(leader, 'down')
       await pause(500 + context.random.below(5000))

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 /** `ip netns exec` mounts the files in `/etc/netns/NAMESPACE` over those in /etc. */
 const FILES = '/etc/netns'
 
-/** One network namespace per node, all on one bridge. Routes in the kernel cut the connection between two nodes. */
+/** One network namespace per node, all on one bridge. Blackhole routes create partitions between pairs of nodes. */
 export class Namespaces {
   readonly #id: string
   readonly #subnet: string
@@ -19,12 +19,12 @@ export class Namespaces {
     this.names = Array.from({ length: count }, (_, i) => `${this.#id}n${i}`)
   }
 
-  /** Why this machine can not create namespaces; undefined when it can. */
+  /** Returns the reason why this machine cannot create namespaces, or undefined if it can. */
   static refusal(): string | undefined {
     const probe = `myprobe${process.pid}`
     const made = spawnSync('ip', ['netns', 'add', probe])
-    if (made.error !== undefined) return 'not run: this test needs the program ip (iproute2)'
-    if (made.status !== 0) return 'not run: this test needs root, for network namespaces'
+    if (made.error !== undefined) return 'this test requires the ip command (iproute2)'
+    if (made.status !== 0) return 'this test requires root to create network namespaces'
     spawnSync('ip', ['netns', 'del', probe])
     return undefined
   }
@@ -45,14 +45,14 @@ export class Namespaces {
     return `${this.#subnet}.${node + 1}`
   }
 
-  /** The command that runs a process in a namespace, with this host name if one is given. */
+  /** Returns the command prefix that runs a process in a node's namespace, optionally under a different host name. */
   prefix(node: number, hostname?: string): string[] {
     const network = ['ip', 'netns', 'exec', this.names[node]!]
     if (hostname === undefined) return network
     return [...network, 'unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', hostname]
   }
 
-  /** Sets the host names that resolve in a namespace. Processes that were started after an earlier call see the new list, too. */
+  /** Sets the host names that resolve in a namespace. Running processes see the update too, if they started after the first call. */
   setHosts(node: number, addresses: ReadonlyMap<string, string>): void {
     const lines = [['localhost', '127.0.0.1'], ...addresses].map(([name, address]) => `${address} ${name}\n`)
     const folder = join(FILES, this.names[node]!)
@@ -60,7 +60,7 @@ export class Namespaces {
     writeFileSync(join(folder, 'hosts'), lines.join(''))
   }
 
-  /** Drops packets between the two in both directions. Connections stay open until a node notices the silence. */
+  /** Drops all packets between two nodes, in both directions. Connections stay open until a node times out. */
   cut(one: number, other: number): void {
     ip('-n', this.names[one]!, 'route', 'add', 'blackhole', this.address(other))
     ip('-n', this.names[other]!, 'route', 'add', 'blackhole', this.address(one))
@@ -71,7 +71,7 @@ export class Namespaces {
     ip('-n', this.names[other]!, 'route', 'del', 'blackhole', this.address(one))
   }
 
-  /** With `down` the node loses all connections, also those of clients, as if its cable was pulled. */
+  /** Sets the state of a node's network link. `down` cuts the node off from peers and clients alike, as if its cable were unplugged. */
   setLink(node: number, state: 'up' | 'down'): void {
     ip('-n', this.names[node]!, 'link', 'set', 'eth0', state)
   }
@@ -86,7 +86,7 @@ export class Namespaces {
       spawnSync('ip', ['netns', 'del', name])
       rmSync(join(FILES, name), { recursive: true, force: true })
     }
-    // Last, since another test may take the subnet from then on.
+    // Delete the bridge last, because that frees the subnet for other tests.
     spawnSync('ip', ['link', 'del', this.#bridge])
   }
 
@@ -112,8 +112,8 @@ export class Namespaces {
 const SUBNETS = 250
 
 /**
- * Creates the bridge of a free subnet. The kernel allows each name once, so the subnet belongs neither to a test that runs at the same
- * time, nor to one that was killed and left its namespaces behind.
+ * Claims a free subnet by creating its bridge. The kernel keeps bridge names unique, so the subnet cannot belong to a concurrent test, or
+ * to one that was killed and left its namespaces behind.
  */
 function claimSubnet(): number {
   for (let subnet = 0; subnet < SUBNETS; subnet++) {

@@ -8,21 +8,21 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '20' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
-    /** Names of faults, separated by commas. */
+    /** Comma-separated names of the faults to inject. Defaults to all. */
     only: { type: 'string' },
-    /** With TLS on every port, and access control. */
+    /** Enables TLS on every port, and access control. */
     secured: { type: 'boolean', default: false }
   }
 })
 
-// `process.exit` runs the exit handlers, which end the started servers.
+// `process.exit` runs the exit handlers, which kill the servers.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
 const faults = { ...links, ...roleFaults }
 const only = values.only?.split(',') ?? Object.keys(faults)
 const unknown = only.filter(name => !(name in faults))
 if (unknown.length > 0) {
-  console.error(`no such fault: ${unknown.join(', ')}; there are: ${Object.keys(faults).join(', ')}`)
+  console.error(`unknown faults: ${unknown.join(', ')}; available faults: ${Object.keys(faults).join(', ')}`)
   process.exit(2)
 }
 console.log(`seed ${values.seed}`)

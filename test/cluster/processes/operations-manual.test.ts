@@ -6,7 +6,7 @@ import { Manual } from '../../support/manual.js'
 
 const NAMES = ['node-1', 'node-2', 'node-3']
 
-t.test('the commands of the manual form, grow and shrink a cluster', async t => {
+t.test('the documented commands form, grow and shrink a cluster', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   await Promise.all([...NAMES, 'node-4'].map(name => nodes.start(name)))
@@ -19,9 +19,9 @@ t.test('the commands of the manual form, grow and shrink a cluster', async t => 
         command.replace('-h node-1', first) + (command.includes('-S') ? '' : ' -S http://node-1:8024')
     }
   )
-  // These can be repeated, if an election gets in their way.
+  // These commands are idempotent, so they can be retried if an election interrupts them.
   for (let i = 0; i < 4; i++) await manual.runNext({ eventually: true })
-  await until('there are a context and a node for it', async () => {
+  await until('the context exists and node-4 has joined', async () => {
     await nodes.run('node-1', 'register-context', '-c', 'orders', '-n', 'node-1')
     const { exitCode } = await nodes.run('node-4', 'register-node', '--no-contexts', ...first.split(' '))
     return exitCode === 0 && (await nodes.contexts('node-1')).length === 3
@@ -39,7 +39,7 @@ t.test('the commands of the manual form, grow and shrink a cluster', async t => 
   t.same(manual.left, [], 'every command was run')
 })
 
-t.test('the template of the manual forms a cluster, and its recovery.json moves it', async t => {
+t.test('the documented template forms a cluster, and the documented recovery.json moves it', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const manual = new Manual(['Form it from a template', 'Move nodes'], {

@@ -16,7 +16,7 @@ interface Listed {
 
 const bytes = (message: Buffer) => message
 
-t.test('an operator forms a cluster of three nodes by command, and can follow its state', async t => {
+t.test('an operator can form a three-node cluster with the CLI and monitor its state', async t => {
   const ports = await freePorts(3)
   const nodes = await Promise.all(
     ports.map((port, i) => {
@@ -57,14 +57,14 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     const { context, type } = decodeMessage(ContextUpdate, message)
     updates.push(`${context} ${ContextUpdateType[type]}`)
   })
-  await eventually('all are members, and nothing is pending', async () => {
+  await eventually('all nodes are members and no change is pending', async () => {
     const listed = await contexts(third)
     return (
       listed.length === 2 && listed.every(({ roles, changePending }) => roles.length === 3 && !changePending)
     )
   })
   await run(third, 'register-context', '-c', 'orders', '-n', 'node-1,node-2,node-3')
-  await eventually('a client of another node is told of the new context', async () =>
+  await eventually('a client of another node is notified of the new context', async () =>
     updates.includes('orders CREATED')
   )
 
@@ -90,19 +90,22 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     const { status, details } = await health(first, 'cluster')
     return status === 'WARN' && (details as Record<string, string>)['node-3.connection'] === 'not connected'
   })
-  await eventually('the dashboard says so', async () =>
+  await eventually('the dashboard reports node-3 as unreachable', async () =>
     (await call(`${first.url}/internal/dashboard/state`)).text.includes('node-3 is unreachable')
   )
-  await eventually('another node leads', async () =>
+  await eventually('another node is leader', async () =>
     (await contexts(first)).every(({ leader }) => leader !== null && leader !== 'node-3')
   )
   await run(second, 'unregister-node', '-n', 'node-3')
   await eventually(
-    'node-3 is in no context any more',
+    'node-3 is no longer in any context',
     async () => !(await run(first, 'contexts')).includes('node-3')
   )
-  await eventually('the cluster is well again', async () => (await health(first, 'cluster')).status === 'UP')
-  await eventually('the command says so too', async () => {
+  await eventually(
+    'the cluster is healthy again',
+    async () => (await health(first, 'cluster')).status === 'UP'
+  )
+  await eventually('the cluster command no longer lists node-3', async () => {
     const { exitCode, printed } = await myelin(first.directory, 'cluster', '-S', first.url)
     return exitCode === 0 && !printed.includes('node-3')
   })

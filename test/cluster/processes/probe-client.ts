@@ -11,7 +11,7 @@ import {
 
 type Done = (error: Error | undefined, answer?: Buffer) => void
 
-/** The server refused the call, or does not know its outcome. */
+/** The server rejected the call, or does not know its outcome. */
 export class ProbeError extends Error {
   override readonly name = 'ProbeError'
 
@@ -20,7 +20,7 @@ export class ProbeError extends Error {
   }
 }
 
-/** The connection ended before the answer came. */
+/** The connection closed before the response arrived. */
 export class ProbeLostError extends Error {
   override readonly name = 'ProbeLostError'
 }
@@ -50,7 +50,7 @@ export class ProbeClient {
     return this.#lost
   }
 
-  /** Uses no promises, so that load tests cost little. Calls `done` once. */
+  /** Sends a request and calls `done` exactly once. Avoids promises to keep the overhead in load tests low. */
   call(kind: number, body: Buffer, done: Done): void {
     if (this.#lost) {
       done(new ProbeLostError('the connection was lost'))

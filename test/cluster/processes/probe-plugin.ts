@@ -10,14 +10,16 @@ const CONTEXT = 'default'
 const ports = new WeakMap<Services, ProbePort>()
 
 /**
- * Gives tests and benchmarks access to a running server: appends and proposals over an open stream, and internal data such as the state of
- * a replication group. Listed in `myelin.plugins` by its path.
+ * Gives tests and benchmarks access to a running server: appends and proposals over a persistent connection, and internals such as the
+ * status of a replication group. Load it by listing its path in `myelin.plugins`.
  */
 export default definePlugin({
   name: 'probe',
   version: '1.0.0',
   kernel: '*',
-  config: [{ name: 'probe.host', type: 'string', default: '127.0.0.1', doc: 'Where the probe listens.' }],
+  config: [
+    { name: 'probe.host', type: 'string', default: '127.0.0.1', doc: 'Address that the probe listens on.' }
+  ],
   requires: [ConsensusToken, EventStoreToken, Administration, LogStorage],
   start: async ({ services, settings, log }) => {
     const eventStore = services.get(EventStoreToken)

@@ -15,7 +15,7 @@ import {
 export interface ProbeHandlers {
   append(events: Buffer[]): Promise<unknown>
   propose(group: number, data: Buffer): Promise<unknown>
-  /** Resolves with a value that is sent as JSON. */
+  /** Runs a command and returns a value, which is sent as JSON. */
   command(op: string, args: Readonly<Record<string, unknown>>): Promise<unknown>
 }
 
@@ -36,7 +36,7 @@ export class ProbePort {
     return (this.#server.address() as AddressInfo).port
   }
 
-  /** Accepts no new connections. Open ones still get their answers, but do not keep the process alive. */
+  /** Stops accepting connections. Open connections still get their responses, but do not keep the process alive. */
   close(): void {
     this.#server.close()
     for (const socket of this.#sockets) socket.unref()

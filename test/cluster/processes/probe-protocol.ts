@@ -1,29 +1,29 @@
 /**
- * The protocol between a probe client and a server under test or load: `u32 length, u32 call, u8 kind, body` in both directions. Answers
- * carry the number of their call and come in any order.
+ * Request kinds of the protocol between a probe client and a server under test. Frames in both directions are `u32 length, u32 call, u8
+ * kind, body`. Responses carry the number of their call and may arrive in any order.
  */
 export const ProbeCall = {
-  /** JSON with `op`. */
+  /** The body is a JSON object with an `op` field. */
   command: 0,
-  /** A transaction for the event store: per event `u32 length` and its bytes. */
+  /** The body is a transaction for the event store: `u32 length` and the bytes of each event. */
   append: 1,
-  /** `u32 group`, then the entry as the state machine knows it. */
+  /** The body is `u32 group`, followed by the entry for the state machine. */
   propose: 2
 } as const
 
 export const ProbeAnswer = {
-  /** JSON, or nothing. */
+  /** The body is JSON or empty. */
   done: 0,
-  /** JSON of `ProbeFault`. */
+  /** The body is the error as JSON. */
   fault: 1
 } as const
 
 export interface ProbeFault {
   readonly name: string
-  /** AXONIQ-nnnn, where the error has one. */
+  /** The AXONIQ-nnnn code, if the error has one. */
   readonly code?: string
   readonly message: string
-  /** The leader's node, where the error knows it. */
+  /** The leader's node name, if the error has it. */
   readonly leader?: string
 }
 
@@ -66,7 +66,7 @@ export function decodeEvents(body: Buffer): Buffer[] {
   return events
 }
 
-/** Cuts what a socket delivers into frames. */
+/** Splits the bytes from a socket into frames. */
 export class FrameReader {
   #rest: Buffer[] = []
   #restBytes = 0
@@ -89,7 +89,7 @@ export class FrameReader {
     this.#needed = LENGTH_BYTES
     while (bytes.length - at >= LENGTH_BYTES) {
       const length = bytes.readUInt32BE(at) + LENGTH_BYTES
-      if (length > FRAME_BYTES_MAX) throw new Error(`a frame of ${length} bytes`)
+      if (length > FRAME_BYTES_MAX) throw new Error(`frame too large: ${length} bytes`)
       this.#needed = length
       if (bytes.length - at < length) break
       const body = bytes.subarray(at + HEADER_BYTES, at + length)
@@ -101,7 +101,7 @@ export class FrameReader {
   }
 }
 
-/** Joins the frames of one turn of the event loop into one write. */
+/** Coalesces the frames of one event loop tick into a single write. */
 export class FrameWriter {
   #frames: Buffer[] = []
 

@@ -13,14 +13,14 @@ const PROBE_STARTED = /Probe started on port: (\d+)/
 
 export interface RaftProcessOptions {
   readonly name: string
-  /** Where other nodes find its internal port, and clients its ports. */
+  /** The address at which peers and clients reach the node. */
   readonly host: string
   readonly properties: Readonly<Record<string, string>>
   readonly prefix?: readonly string[]
   readonly security?: Security | undefined
 }
 
-/** One node of a group of processes; keeps its directory over restarts. */
+/** One server process of a cluster. It keeps its directory across restarts. */
 export class RaftProcess {
   readonly directory: string
   #server: ServerProcess | undefined
@@ -43,7 +43,7 @@ export class RaftProcess {
     return this.#server !== undefined && this.#server.exitCode === null
   }
 
-  /** True after the start, when its ports are known. The process may be paused by SIGSTOP. */
+  /** Whether the node has started and its ports are known. It may still be paused by SIGSTOP. */
   get isOpen(): boolean {
     return this.isRunning && this.#probe !== undefined
   }
@@ -72,12 +72,12 @@ export class RaftProcess {
     return Number(this.options.properties['axoniq.axonserver.internal-port'])
   }
 
-  /** What a client needs to connect to it: a channel and a token. */
+  /** The channel credentials and token that a client needs to connect. */
   get entry(): Entry {
     return this.options.security?.client ?? {}
   }
 
-  /** Calls its HTTP port as the command line does. */
+  /** A client for the node's HTTP API, as used by the CLI. */
   get admin(): AdminClient {
     const { security } = this.options
     const scheme = security === undefined ? 'http' : 'https'
@@ -105,7 +105,7 @@ export class RaftProcess {
     this.#probe = await ProbeClient.connect(this.probePort, this.host)
   }
 
-  /** The status of a group; by default, that of the context. */
+  /** Returns the status of a Raft group, by default that of the context. */
   status(group?: number): Promise<GroupStatus | undefined> {
     return this.probe.command<GroupStatus | undefined>('status', { group })
   }
@@ -128,7 +128,7 @@ export class RaftProcess {
     await this.#end('SIGKILL')
   }
 
-  /** Stops it with SIGTERM, as an operator does. Resolves with the exit code. */
+  /** Stops the node with SIGTERM, as an operator would, and returns the exit code. */
   stop(): Promise<number | null> {
     return this.#end('SIGTERM')
   }

@@ -15,19 +15,17 @@ const PLUGINS = join(repository, 'dist', 'test', 'cluster', 'processes')
 
 export interface RaftProcessesOptions {
   readonly properties?: Readonly<Record<string, string>>
-  /** A TCP proxy for each direction of each pair. */
+  /** Whether to route peer traffic through a TCP proxy for each ordered pair of nodes. */
   readonly proxies?: boolean
-  /** Two more nodes, whose roles change during the faults. */
+  /** Whether to add two more nodes, whose roles change as faults are injected. */
   readonly others?: boolean
-  /** TLS on every port, and access control. */
+  /** Whether to enable TLS on every port, and access control. */
   readonly secured?: boolean
-  /** For each node, its address and the command that runs it. */
+  /** The address and command prefix of each node. */
   readonly places?: readonly { readonly host: string; readonly prefix: readonly string[] }[]
 }
 
-/**
- * Three or five complete servers that are members of every replication group. They use the loopback address unless `places` gives others.
- */
+/** Three or five complete servers that are members of every replication group. They use the loopback address unless `places` is set. */
 export class RaftProcesses {
   readonly nodes: readonly RaftProcess[]
   readonly #links = new Map<string, TcpProxy>()
@@ -99,7 +97,7 @@ export class RaftProcesses {
     return this.nodes.filter(node => node.isRunning).map(node => node.pid)
   }
 
-  /** The proxy through which `from` connects to `to`. */
+  /** Returns the proxy through which `from` connects to `to`. */
   link(from: RaftProcess, to: RaftProcess): TcpProxy {
     return this.#links.get(`${from.name}-${to.name}`)!
   }
@@ -108,7 +106,7 @@ export class RaftProcesses {
     return [...this.#links.values()]
   }
 
-  /** The node that reports itself as the leader in the newest term. */
+  /** Returns the node that claims to be leader in the highest term, or undefined if none does. */
   async findLeader(): Promise<RaftProcess | undefined> {
     let found: { readonly node: RaftProcess; readonly term: number } | undefined
     for (const node of this.nodes.filter(one => one.isResponsive)) {
@@ -129,7 +127,7 @@ export class RaftProcesses {
     }
   }
 
-  /** Waits until all three are primaries of the context and of `_admin`, and reads from them show all that is committed. */
+  /** Waits until all three core nodes are primaries of both the context and `_admin`, and serve up-to-date reads. */
   async serving(deadlineMs = LEADER_DEADLINE_MS): Promise<void> {
     const endMs = performance.now() + deadlineMs
     for (const node of this.core) {
@@ -140,7 +138,7 @@ export class RaftProcesses {
         )
         if (failure === undefined) break
         if (performance.now() > endMs)
-          throw new Error(`${node.name} does not serve: ${failure}\n${this.outputs()}`)
+          throw new Error(`${node.name} is not serving: ${failure}\n${this.outputs()}`)
         await new Promise(resolve => setTimeout(resolve, 50))
       }
     }
@@ -160,13 +158,11 @@ export class RaftProcesses {
 
 async function serves(node: RaftProcess): Promise<void> {
   await node.probe.command('lastToken')
-  // While `_admin` has fewer voters, it does not survive the loss of a node, however many the context has.
+  // Until `_admin` has all its voters, it cannot survive the loss of a node, no matter how many voters the context has.
   for (const status of [await node.status(), await node.status(ADMIN_GROUP)]) {
     const { voters = [], outgoing = [] } = status?.membership.conf ?? {}
     if (voters.length < CORE.length || outgoing.length > 0)
-      throw new Error(
-        `group ${status?.group} has the voters [${voters}], and the outgoing voters [${outgoing}]`
-      )
+      throw new Error(`group ${status?.group} has voters [${voters}] and outgoing voters [${outgoing}]`)
   }
 }
 

@@ -25,13 +25,13 @@ import { testEvent } from '../../support/event-client.js'
 const services = '/io.axoniq.axonserver.grpc'
 const empty = { payload: undefined, metaData: {}, processingInstructions: [] }
 const retryMs = 100
-/** As the Java connector does: an old connection is closed after this time, with the calls that are still open. */
+/** As in the Java connector, an old connection is closed after this time, together with any calls that are still open. */
 const closeMs = 5_000
 
-/** A stream of commands or queries. */
+/** The stream of a command handler or query handler. */
 interface Handler {
   readonly registered: Promise<void>
-  /** Unsubscribes the handler, and ends the stream when the server has acknowledged that. */
+  /** Unsubscribes the handler, and ends the stream once the server has acknowledged the request. */
   leave(): void
 }
 
@@ -41,10 +41,11 @@ interface Connection {
 }
 
 /**
- * A client that connects to the node that the cluster names. It appends events, and handles and sends commands and queries of one context.
+ * A client that connects to whichever node the cluster directs it to. It appends events, and sends and handles commands and queries, all in
+ * one context.
  */
 export class RoamingClient {
-  /** Names of the nodes that it was connected to, in order. */
+  /** Names of the nodes that the client has connected to, in order. */
   readonly nodes: string[] = []
   readonly errors: string[] = []
   done = 0
@@ -62,7 +63,7 @@ export class RoamingClient {
     private readonly tags: Readonly<Record<string, string>> = {}
   ) {}
 
-  /** Connects to the node that the cluster names, and registers its handlers there. */
+  /** Connects to the node that the cluster chooses, and registers the handlers there. */
   async connect(): Promise<void> {
     await this.#connect()
     await this.#isHandling
@@ -78,7 +79,7 @@ export class RoamingClient {
     this.#connection?.calls.close()
   }
 
-  /** Asks one node after the other where to connect, until one answers. */
+  /** Asks the nodes in turn where to connect, until one responds. */
   async #connect(): Promise<void> {
     const identification = {
       clientId: this.id,
@@ -198,14 +199,14 @@ export class RoamingClient {
     const query = { ...empty, ...this.#head(), query: 'ask', responseType: undefined }
     const path = `${services}.query.QueryService/Query`
     const answers: Buffer[] = await calls.serverStream(path, encodeMessage(QueryRequest, query)).toArray()
-    return answers.length === 0 ? 'no answer' : errorIn(QueryResponse, answers[0]!)
+    return answers.length === 0 ? 'no response' : errorIn(QueryResponse, answers[0]!)
   }
 
   async #append(calls: BytesClient): Promise<string> {
     const path = `${services}.event.EventStore/AppendEvent`
     await new Promise<void>((resolve, reject) => {
       const call = calls.clientStream(path, error => {
-        // The sequence number is taken, because the previous append, of unknown outcome, was stored.
+        // The sequence number is taken, so the previous append, whose outcome was unknown, was stored after all.
         if (error?.message.includes('AXONIQ-2000')) this.#sequence++
         return error === null ? resolve() : reject(error)
       })

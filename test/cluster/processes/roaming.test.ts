@@ -5,10 +5,10 @@ import { RoamingClient } from './roaming-client.js'
 const names = ['node-1', 'node-2', 'node-3'] as const
 const contexts = ['default', 'orders', 'stock', 'bills', 'mail'] as const
 const clientsPerContext = 10
-/** Errors that appends may get when busy nodes do not elect the next leader in time. */
+/** Errors that appends may get if busy nodes are slow to elect the next leader. */
 const mayHappen = /^append: .*AXONIQ-(2100|10003|2000)/
 
-t.test('50 clients of 5 contexts keep working in a rolling restart', { timeout: 300_000 }, async t => {
+t.test('50 clients in 5 contexts keep working during a rolling restart', { timeout: 300_000 }, async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const { internal } = await nodes.ports(names[0])
@@ -34,7 +34,9 @@ t.test('50 clients of 5 contexts keep working in a rolling restart', { timeout: 
 
   const allWork = () => {
     const before = clients.map(({ done }) => done)
-    return until('all clients work', () => clients.every(({ done }, index) => done >= before[index]! + 6))
+    return until('all clients make progress', () =>
+      clients.every(({ done }, index) => done >= before[index]! + 6)
+    )
   }
   await allWork()
   for (const name of names) {
@@ -51,14 +53,14 @@ t.test('50 clients of 5 contexts keep working in a rolling restart', { timeout: 
     })
   await until('the clients of every context are spread over the nodes', isSpread)
   const connections = clients.map(({ nodes }) => nodes.length)
-  t.comment(`connections ${connections}; ${clients.reduce((sum, { done }) => sum + done, 0)} calls answered`)
+  t.comment(`connections ${connections}; ${clients.reduce((sum, { done }) => sum + done, 0)} calls completed`)
   const errors = clients.flatMap(({ errors }) => errors)
   t.same(
     errors.filter(error => !mayHappen.test(error)),
     [],
-    'no command and no query has failed'
+    'no command or query has failed'
   )
   t.comment(`errors ${errors}`)
-  // One connection at the start, one for each node that stopped, and at most two to balance the nodes.
+  // One initial connection, one for each node that stopped, and at most two for rebalancing.
   t.ok(Math.max(...connections) <= 1 + names.length + 2, 'no client is moved back and forth')
 })

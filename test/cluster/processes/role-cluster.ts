@@ -6,10 +6,10 @@ import { EventClient } from '../../support/event-client.js'
 
 const PRIMARIES = ['p1', 'p2', 'p3', 'p4']
 const OTHERS = ['b1', 'b2']
-/** An append waits at most 10 s for its confirmation. */
+/** The server waits at most 10 s for an append to commit, so this is long enough for any response. */
 const ANSWER_MS = 15_000
 
-/** Names of nodes by role: P primary, A active backup, B passive backup, M messaging only. */
+/** Space-separated node names by role: P for primary, A for active backup, B for passive backup, M for messaging-only. */
 export type Layout = Readonly<Partial<Record<'P' | 'A' | 'B' | 'M', string>>>
 
 const ROLES = { P: 'PRIMARY', A: 'ACTIVE_BACKUP', B: 'PASSIVE_BACKUP', M: 'MESSAGING_ONLY' } as const
@@ -19,7 +19,7 @@ export class RoleCluster extends ClusterProcesses {
   readonly #clients = new Map<string, EventClient>()
   readonly #sequences = new Map<string, number>()
 
-  /** Four nodes of `_admin` and two that are in no context. */
+  /** Forms a cluster of four `_admin` nodes and two nodes that are in no context. */
   async form(properties: Readonly<Record<string, Readonly<Record<string, string>>>> = {}): Promise<void> {
     await Promise.all(
       [...PRIMARIES, ...OTHERS].map(name => this.start(name, { properties: properties[name] ?? {} }))
@@ -51,7 +51,7 @@ export class RoleCluster extends ClusterProcesses {
 
   async succeed(node: string, ...args: string[]): Promise<string> {
     const { exitCode, output, errors } = await this.run(node, ...args)
-    if (exitCode !== 0) throw new Error(`${args.join(' ')} ended with ${exitCode}: ${errors}`)
+    if (exitCode !== 0) throw new Error(`${args.join(' ')} exited with ${exitCode}: ${errors}`)
     return output
   }
 
@@ -65,20 +65,20 @@ export class RoleCluster extends ClusterProcesses {
     return client
   }
 
-  /** Appends one event. Resolves with the error code, or with an empty text. */
+  /** Appends one event and returns the error code, or an empty string on success. */
   async append(node: string, context: string): Promise<string> {
     const sequence = (this.#sequences.get(context) ?? 0) + 1
     this.#sequences.set(context, sequence)
     return codeOf(this.client(node, context).append(`${context}-${sequence}`, 0, 1))
   }
 
-  /** Appends to each of these contexts at the same time. */
+  /** Appends to all these contexts concurrently, and returns the error codes by context. */
   async appendAll(node: string, contexts: readonly string[]): Promise<Record<string, string>> {
     const codes = await Promise.all(contexts.map(context => this.append(node, context)))
     return Object.fromEntries(contexts.map((context, i) => [context, codes[i]!]))
   }
 
-  /** Sends a command and a query to the node. Resolves with both answers. */
+  /** Sends a command and a query to the node, and returns both results as strings. */
   async messages(node: string, context: string): Promise<string[]> {
     const client = this.client(node, context)
     const path = '/io.axoniq.axonserver.grpc'
@@ -96,7 +96,7 @@ export class RoleCluster extends ClusterProcesses {
   }
 
   async hasLeader(node: string, ...names: string[]): Promise<void> {
-    await until(`${names} have a running leader, as ${node} sees it`, async () => {
+    await until(`${node} sees a running leader for ${names}`, async () => {
       const contexts = (await this.contexts(node)).filter(({ context }) => names.includes(context))
       return contexts.every(({ leader }) => leader !== null && this.server(leader).exitCode === null)
     })
@@ -111,7 +111,7 @@ export class RoleCluster extends ClusterProcesses {
 async function codeOf(answer: Promise<unknown>): Promise<string> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<string>(resolve => {
-    timer = setTimeout(resolve, ANSWER_MS, `no answer for ${ANSWER_MS} ms`)
+    timer = setTimeout(resolve, ANSWER_MS, `no response within ${ANSWER_MS} ms`)
   })
   const code = answer.then(
     () => '',

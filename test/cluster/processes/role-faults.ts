@@ -10,7 +10,7 @@ const CONTEXT = 'default'
 const ASK_MS = 20_000
 const ANSWER_MS = 5000
 
-/** Changes that operators make to the nodes that are not always PRIMARY. The next fault does not wait until a change is complete. */
+/** Membership changes to the nodes that are not always PRIMARY. The next fault does not wait for a change to complete. */
 export const roleFaults: Readonly<Record<string, Fault>> = {
   'change a role': async context => {
     const node = anyOf(context.processes.others, context.random)
@@ -32,7 +32,7 @@ export const roleFaults: Readonly<Record<string, Fault>> = {
   }
 }
 
-/** Waits until every node is a member and no change is pending any more. */
+/** Waits until every node is a member and no change is pending. */
 export async function settled(processes: RaftProcesses, deadlineMs: number): Promise<void> {
   const endMs = performance.now() + deadlineMs
   for (const node of processes.others) await join(processes, node)
@@ -54,13 +54,13 @@ async function changeRole({ core }: RaftProcesses, { name }: RaftProcess, role: 
   return `${name} ${role}: ${await ask(core, 'POST', `/v1/context/${CONTEXT}/${name}?role=${role}`)}`
 }
 
-/** Repeated until the node has joined. For a member it has no effect. */
+/** Registers a node, retrying until it has joined. Has no effect if the node is already a member. */
 async function join({ core }: RaftProcesses, node: RaftProcess): Promise<string> {
   const first = { internalHostName: core[0]!.host, internalGrpcPort: core[0]!.internalPort }
   return ask([node], 'POST', '/v1/cluster', first)
 }
 
-/** Sends a request to one node after the other until one carries it out. */
+/** Sends a request to the nodes in turn until one executes it. Returns `done`, or the last error on timeout. */
 async function ask(
   nodes: readonly RaftProcess[],
   method: 'POST' | 'DELETE',
@@ -72,10 +72,10 @@ async function ask(
     const node = nodes[i % nodes.length]!
     const limits = { clock: systemClock, timeoutMs: ANSWER_MS }
     const failure = await withTimeout(limits, () => node.admin.change(method, path, body)).then(
-      answer => (answer === TIMED_OUT ? 'no answer in time' : undefined),
+      answer => (answer === TIMED_OUT ? 'timed out' : undefined),
       (error: Error) => error.message
     )
-    // An earlier attempt without an answer may have removed the node.
+    // An earlier attempt that got no response may have removed the node.
     if (failure === undefined || (method === 'DELETE' && failure.includes('AXONIQ-1301'))) return 'done'
     if (performance.now() > endMs) return failure.slice(0, 200)
     await new Promise(resolve => setTimeout(resolve, 200))

@@ -9,7 +9,7 @@ import { testEvent } from '../../support/event-client.js'
 import { RoamingClient } from './roaming-client.js'
 import { RoleCluster } from './role-cluster.js'
 
-/** wait-for-leader-timeout is 2.5 s; the rest is for a busy machine. */
+/** wait-for-leader-timeout is 2.5 s; the rest is slack for a busy machine. */
 const TOLD_MS = 5000
 const UNCONFIRMED = 'AXONIQ-10003'
 const NO_LEADER = 'AXONIQ-2100'
@@ -43,7 +43,7 @@ t.test('a node without contexts reports its health and lists the nodes', async t
   t.equal(said.match(/an even number of primaries.*four|four.*an even number of primaries/g)?.length, 1)
 })
 
-t.test('appends need enough active backups, but no passive backups or messages-only nodes', async t => {
+t.test('appends need enough active backups, but no passive backups or messaging-only nodes', async t => {
   await nodes.kill('b1')
   const [many, single] = await Promise.all([
     nodes.appendAll('p1', ['backed', 'twice', 'passive', 'routed']),
@@ -58,7 +58,7 @@ t.test('appends need enough active backups, but no passive backups or messages-o
   const withoutBoth = nodes.appendAll('p2', ['twice', 'passive'])
   await nodes.succeed('p1', 'delete-node-from-context', '-c', 'backed', '-n', 'b1')
   await until(
-    'appends go on without the dead backup',
+    'appends resume without the dead backup',
     async () => (await nodes.append('p3', 'backed')) === ''
   )
 
@@ -67,7 +67,7 @@ t.test('appends need enough active backups, but no passive backups or messages-o
   const last = await nodes.client('p1', 'passive').lastToken()
   await Promise.all([nodes.start('b1'), nodes.start('b2')])
   for (const context of ['twice', 'strict', 'lone'])
-    await until(`${context} goes on`, async () => (await nodes.append('b1', context)) === '')
+    await until(`${context} accepts appends again`, async () => (await nodes.append('b1', context)) === '')
   for (const name of ['b1', 'b2'])
     t.equal(
       (await nodes.client(name, 'passive').read(last + 1)).length,
@@ -78,29 +78,29 @@ t.test('appends need enough active backups, but no passive backups or messages-o
   await nodes.settled('p1')
 })
 
-t.test('a leader needs a majority of the primaries, and backups never lead', async t => {
+t.test('a leader needs a majority of the primaries, and backups never become leader', async t => {
   const all = ['three', 'four', 'backed', 'twice']
   await Promise.all([nodes.kill('p1'), nodes.kill('b2')])
   await nodes.hasLeader('p2', ...all)
   t.same(
     await nodes.appendAll('p2', all),
     { three: '', four: '', backed: '', twice: '' },
-    'one primary is lost'
+    'appends succeed with one primary down'
   )
 
   const events = (await nodes.client('p3', 'backed').lastToken()) + 1
   await nodes.kill('p2')
-  await until('no node claims to lead', async () =>
+  await until('no node claims to be leader', async () =>
     (await nodes.contexts('p3')).every(({ context, leader }) => !all.includes(context) || leader === null)
   )
   const askedMs = performance.now()
   t.same(
     await nodes.appendAll('p3', all),
     { three: NO_LEADER, four: NO_LEADER, backed: NO_LEADER, twice: NO_LEADER },
-    'two primaries are lost, which stops even a group of four'
+    'with two primaries down, even a group of four has no leader'
   )
   const refused = await nodes.run('p3', 'register-context', '-c', 'more')
-  t.ok(performance.now() - askedMs < 2 * TOLD_MS, 'callers are told soon')
+  t.ok(performance.now() - askedMs < 2 * TOLD_MS, 'callers get their errors promptly')
   t.match(refused, { exitCode: 148, errors: /AXONIQ-2100.*(p1.*p2|p2.*p1)/ })
 
   await nodes.kill('p4')
@@ -108,7 +108,7 @@ t.test('a leader needs a majority of the primaries, and backups never lead', asy
   t.equal(await nodes.append('b1', 'lone'), NO_LEADER)
   t.equal(await nodes.append('b1', 'central'), NO_LEADER)
   const copy = await nodes.client('b1', 'backed').read(events)
-  t.equal(copy.length, events, 'a backup serves reads from its own copy')
+  t.equal(copy.length, events, 'a backup serves reads from its own replica')
   t.equal(await nodes.client('b1', 'backed').lastToken(), events - 1)
   for (const answer of await nodes.messages('b1', 'backed'))
     t.match(answer, /AXONIQ-1400.*Connect to p1 or p2 or p3/)
@@ -119,12 +119,12 @@ t.test('a leader needs a majority of the primaries, and backups never lead', asy
   await Promise.all(['p1', 'p2', 'p4', 'b2'].map(name => nodes.start(name)))
   await nodes.settled('p3')
   for (const context of all)
-    await until(`${context} goes on`, async () => (await nodes.append('p3', context)) === '')
+    await until(`${context} accepts appends again`, async () => (await nodes.append('p3', context)) === '')
   for (const context of ['lone', 'central'])
-    await until(`${context} goes on`, async () => (await nodes.append('b1', context)) === '')
+    await until(`${context} accepts appends again`, async () => (await nodes.append('b1', context)) === '')
 })
 
-t.test('a messages-only node serves everything while leaders fail, and stores nothing', async t => {
+t.test('a messaging-only node serves all calls across a leader failure, and stores nothing', async t => {
   const secret = 'what-no-disk-of-this-node-may-hold'
   const client = new RoamingClient(secret, 'routed', [nodes.server('b1').address], { place: 'far' })
   t.teardown(() => client.stop())
@@ -132,7 +132,7 @@ t.test('a messages-only node serves everything while leaders fail, and stores no
   client.begin()
   const worksOn = async () => {
     const before = client.done
-    await until('commands, queries and appends are answered', () => client.done > before + 9)
+    await until('commands, queries and appends succeed', () => client.done > before + 9)
   }
   await worksOn()
   const leader = (await nodes.context('p4', 'routed')).leader!
@@ -157,9 +157,9 @@ t.test('a messages-only node serves everything while leaders fail, and stores no
     `${service}.EventScheduler/ScheduleEvent`,
     encodeMessage(ScheduleEventRequest, scheduled)
   )
-  await until('the scheduled event is there', async () => (await events.lastToken()) === before + 1)
+  await until('the scheduled event is published', async () => (await events.lastToken()) === before + 1)
   t.equal((await events.read(before + 2)).at(-1)?.aggregate, `${secret}-later`)
-  t.ok(filesWith(secret, nodes.server('p1').directory).length > 0, 'a primary stores them')
+  t.ok(filesWith(secret, nodes.server('p1').directory).length > 0, 'a primary stores the events')
   t.same(filesWith(secret, nodes.server('b1').directory), [])
 })
 
@@ -174,15 +174,15 @@ t.test('a role changes in one step, and a member that still stores events keeps 
     t.equal(await nodes.append('p2', 'three'), '', role)
   }
   await become('PASSIVE_BACKUP')
-  await until('the first file is there', () => existsSync(files) && readdirSync(files).length > 0)
-  // This file may be replaced by one from the leader. `lastToken` answers only when the node has caught up.
+  await until('the first file exists', () => existsSync(files) && readdirSync(files).length > 0)
+  // This file may still be replaced by one from the leader. `lastToken` returns only once the node has caught up.
   await nodes.client('b2', 'three').lastToken()
   const idOf = () => statSync(join(files, readdirSync(files)[0]!)).ino
   const before = idOf()
   for (const role of ['ACTIVE_BACKUP', 'PRIMARY', 'PASSIVE_BACKUP']) await become(role)
-  t.equal(idOf(), before, 'the file is the same')
+  t.equal(idOf(), before, 'the file was not replaced')
   await become('MESSAGING_ONLY')
-  await until('the events are gone', () => !existsSync(files))
+  await until('the events are removed', () => !existsSync(files))
   await become('PRIMARY')
 
   for (const name of ['b2', 'p3'])
@@ -194,7 +194,7 @@ t.test('a role changes in one step, and a member that still stores events keeps 
   t.match(await nodes.run('p1', 'transfer-leadership', '-g', 'backed', '-n', 'b1'), { exitCode: /[^0]/ })
 })
 
-/** Files below a directory that contain this text. */
+/** Returns the files under a directory that contain the text. */
 function filesWith(words: string, directory: string): string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter(entry => entry.isFile())

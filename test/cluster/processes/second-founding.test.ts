@@ -7,17 +7,20 @@ import { EventClient } from '../../support/event-client.js'
 const [FIRST, SECOND, THIRD] = ['node-1', 'node-2', 'node-3'] as const
 const OTHERS = [SECOND, THIRD]
 
-t.test('an empty first node gives up a founding that has stored nothing, also after a restart', async t => {
-  const cluster = await afterOutage(t, ['data'])
-  await cluster.start(FIRST)
-  await cluster.nodes.settled(FIRST)
-  await cluster.nodes.kill(FIRST)
-  await cluster.start(FIRST)
-  await Promise.all(OTHERS.map(name => cluster.start(name)))
-  await cluster.untilRejoined()
-})
+t.test(
+  'an empty first node abandons a provisional bootstrap that has stored nothing, even after a restart',
+  async t => {
+    const cluster = await afterOutage(t, ['data'])
+    await cluster.start(FIRST)
+    await cluster.nodes.settled(FIRST)
+    await cluster.nodes.kill(FIRST)
+    await cluster.start(FIRST)
+    await Promise.all(OTHERS.map(name => cluster.start(name)))
+    await cluster.untilRejoined()
+  }
+)
 
-t.test('with a list of peers, an empty first node founds nothing while they are down', async t => {
+t.test('with a list of peers, an empty first node does not bootstrap while they are down', async t => {
   const cluster = await afterOutage(t, ['data'])
   const ports = await Promise.all([FIRST, ...OTHERS].map(name => cluster.nodes.ports(name)))
   await cluster.start(FIRST, {
@@ -31,19 +34,19 @@ t.test('with a list of peers, an empty first node founds nothing while they are 
   await cluster.untilRejoined()
 })
 
-t.test('a first node that still has event files founds nothing', async t => {
+t.test('a first node that still has event files does not bootstrap', async t => {
   const cluster = await afterOutage(t, ['data/state', 'data/_journal'])
   await cluster.start(FIRST)
   await cluster.untilStatus(FIRST, /has event files of context default/)
   await Promise.all(OTHERS.map(name => cluster.start(name)))
   await cluster.untilRejoined()
-  await until('its old files are purged', async () =>
+  await until('the old files are purged', async () =>
     /is empty/.test((await cluster.nodes.run(FIRST, 'quarantine', 'list')).output)
   )
 })
 
 t.test(
-  'if two clusters arise, both report it, and the new one refuses appends until it is told to go on',
+  'after a split brain, both clusters report it, and the new one rejects appends until an operator confirms it',
   async t => {
     const cluster = await afterOutage(t, ['data'])
     const { nodes } = cluster
@@ -60,14 +63,14 @@ t.test(
     await nodes.kill(FIRST)
     t.equal((await nodes.run(SECOND, 'unregister-node', '-n', FIRST)).exitCode, 0)
     await until(
-      'the first cluster has let it go',
+      'the original cluster has removed the node',
       async () => (await nodes.run(SECOND, 'cluster')).errors === ''
     )
     await cluster.start(FIRST)
     await t.rejects(
       cluster.append(FIRST, 'refused', 1),
       /bootstrapped a second cluster/,
-      'also after a restart'
+      'appends are still rejected after a restart'
     )
     const id = /continue-alone=([\w-]+)/.exec((await nodes.run(FIRST, 'cluster')).errors)![1]!
     await nodes.kill(FIRST)
@@ -78,7 +81,7 @@ t.test(
   }
 )
 
-/** Three nodes with three events. All are down, and the first has lost these directories. */
+/** Forms a three-node cluster with three events, kills all nodes, and deletes these directories on the first node. */
 async function afterOutage(test: Test, lost: readonly string[]) {
   const nodes = new ClusterProcesses()
   test.teardown(() => nodes.remove())
@@ -107,11 +110,11 @@ async function afterOutage(test: Test, lost: readonly string[]) {
       withClient(name, client => client.append(aggregate, 0, count)),
     lastToken: (name: string) => withClient(name, client => client.lastToken()),
     untilStatus: (name: string, text: RegExp) =>
-      until(`${name} says ${text}`, async () => text.test((await nodes.run(name, 'cluster')).errors)),
+      until(`${name} reports ${text}`, async () => text.test((await nodes.run(name, 'cluster')).errors)),
     untilRejoined: async () => {
       await until('the first node is a member again', () => isComplete(FIRST))
       test.equal(await cluster.lastToken(FIRST), 2)
-      await until('all is well', async () => (await nodes.run(FIRST, 'status')).exitCode === 0)
+      await until('the cluster is healthy', async () => (await nodes.run(FIRST, 'status')).exitCode === 0)
     }
   }
   await Promise.all([FIRST, ...OTHERS].map(name => cluster.start(name)))

@@ -11,11 +11,11 @@ const SSL = 'axoniq.axonserver.ssl'
 const CLIENT_TOKEN = 'the-token-of-the-clients'
 const ADMIN_TOKEN = 'the-token-of-the-operators'
 
-/** TLS on every port, mutual TLS between the nodes, and access control: properties of the nodes, and credentials of their callers. */
+/** Node properties and caller credentials for a cluster with TLS on every port, mTLS between the nodes, and access control. */
 export class Security {
   readonly #folder = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
   readonly #authority = new TestAuthority(this.#folder)
-  /** The same for all nodes, because they run on one host. */
+  /** Shared by all nodes, because they run on the same host. */
   readonly properties: Readonly<Record<string, string>>
   readonly client: Entry
   readonly operator: Pick<AdminClientOptions, 'tls' | 'token'>

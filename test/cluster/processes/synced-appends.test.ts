@@ -11,7 +11,7 @@ const AT_ONCE = 400
 
 t.setTimeout(300_000)
 t.test(
-  'an append is acknowledged after a synced write on a majority, and groups share the writes',
+  'an append is acknowledged only after an fsync on a majority, and groups share fsyncs',
   { skip: missingProgram('strace') ?? false },
   async t => {
     const cluster = await BareNodes.start(GROUPS, (name, directory) => [
@@ -28,9 +28,10 @@ t.test(
       const before = await settled(syncs)
       await append(leaders.get(group)!, group)
       const synced = syncs().filter((count, node) => count > before[node]!).length
-      if (synced < 2) return t.fail(`append ${i} was acknowledged with a sync on ${synced} of 3 nodes`)
+      if (synced < 2)
+        return t.fail(`append ${i} was acknowledged after an fsync on only ${synced} of 3 nodes`)
     }
-    t.pass(`each of ${ONE_BY_ONE} appends was on the disk of a majority`)
+    t.pass(`each of ${ONE_BY_ONE} appends was fsynced on a majority`)
 
     const before = syncs()
     const groups = Array.from({ length: AT_ONCE }, (_, i) => 1 + (i % GROUPS))
@@ -39,19 +40,19 @@ t.test(
       const shared = count - before[node]!
       t.ok(
         shared < AT_ONCE / 4,
-        `${shared} syncs on ${cluster.nodes[node]!.name} for ${AT_ONCE} appends of ${GROUPS} groups`
+        `${shared} fsyncs on ${cluster.nodes[node]!.name} for ${AT_ONCE} appends to ${GROUPS} groups`
       )
     })
   }
 )
 
-/** Counts completed calls. strace reports a call in two lines when another thread interrupts it. */
+/** Counts completed fsync calls. strace splits a call over two lines when another thread interrupts it. */
 function countSyncs(file: string): number {
   const lines = readFileSync(file, 'utf8').split('\n')
   return lines.filter(line => /(fdatasync|fsync).*= 0$/.test(line)).length
 }
 
-/** Waits until no node syncs any more, so that a late sync of the last append does not count for the next. */
+/** Waits until no node is fsyncing, so that a late fsync for the previous append is not credited to the next one. */
 async function settled(syncs: () => number[]): Promise<number[]> {
   for (let before = syncs(); ; ) {
     await new Promise(resolve => setTimeout(resolve, 20))

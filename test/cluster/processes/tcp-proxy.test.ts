@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { CLEAR, TcpProxy } from './tcp-proxy.js'
 
-t.test('bytes and the end of a stream pass in both directions', async t => {
+t.test('forwards bytes and end-of-stream in both directions', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
   t.equal(await answer(socket, 'hello'), 'hello')
@@ -19,22 +19,22 @@ t.test('each direction has its own delay', async t => {
   proxy.apply({ delayMs: 60, held: false }, { delayMs: 90, held: false })
   const startedMs = performance.now()
   t.equal(await answer(socket, 'slow'), 'slow')
-  t.ok(performance.now() - startedMs >= 148, 'both delays were kept')
+  t.ok(performance.now() - startedMs >= 148, 'both delays were applied')
 })
 
-t.test('held bytes arrive in order when the rule ends, on the same connection', async t => {
+t.test('held bytes arrive in order on the same connection once they are released', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
   await answer(socket, 'open')
   proxy.apply({ delayMs: 0, held: true }, CLEAR)
   const got = collect(socket, 9)
   for (const word of ['one', 'two', 'six']) socket.write(word)
-  t.equal(await Promise.race([got, after(100)]), undefined, 'nothing passes')
+  t.equal(await Promise.race([got, after(100)]), undefined, 'nothing is forwarded')
   proxy.apply(CLEAR)
   t.equal(await got, 'onetwosix')
 })
 
-t.test('a reset breaks open connections, and a refusal breaks new ones', async t => {
+t.test('reset() breaks open connections, and refuse() breaks new ones', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
   await answer(socket, 'open')
@@ -49,7 +49,7 @@ t.test('a reset breaks open connections, and a refusal breaks new ones', async t
   t.equal(await answer(await dial(), 'again'), 'again')
 })
 
-t.test('a held direction pauses the sender', async t => {
+t.test('holding a direction applies backpressure to the sender', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
   await answer(socket, 'open')
@@ -57,7 +57,7 @@ t.test('a held direction pauses the sender', async t => {
   const piece = Buffer.alloc(1024 * 1024)
   for (let i = 0; i < 64; i++) socket.write(piece)
   await after(300)
-  t.ok(socket.bytesWritten - socket.writableLength < 64 * piece.length, 'not all 64 MiB were taken')
+  t.ok(socket.bytesWritten - socket.writableLength < 64 * piece.length, 'less than 64 MiB was accepted')
 })
 
 async function echoBehindProxy(t: Test) {

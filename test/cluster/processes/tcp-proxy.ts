@@ -1,19 +1,19 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
-/** Bytes that may be in transit in one direction before the sender is paused, like the buffers of a network. */
+/** Maximum bytes in flight in one direction before the sender is paused. Simulates network buffers. */
 const UNDER_WAY_BYTES_MAX = 256 * 1024
 
-/** How one direction of a link treats the bytes that pass. */
+/** The behaviour of one direction of a link. */
 export interface LinkRule {
   readonly delayMs: number
-  /** Holds all bytes until the rule ends, as in a network failure that a TCP connection survives. */
+  /** Whether to hold all bytes until the rule is replaced, like a network outage that the TCP connection survives. */
   readonly held: boolean
 }
 
 export const CLEAR: LinkRule = { delayMs: 0, held: false }
 
-/** One direction of a pair of processes: A dials the proxy to reach B. */
+/** A fault-injecting proxy for one ordered pair of processes: A connects to the proxy to reach B. */
 export class TcpProxy {
   readonly #server: Server
   readonly #pipes = new Set<Pipe>()
@@ -41,19 +41,19 @@ export class TcpProxy {
     return this.#pipes.size / 2
   }
 
-  /** Sets the port to which new connections lead. */
+  /** Sets the port to which new connections are forwarded. */
   leadTo(port: number): void {
     this.#targetPort = port
   }
 
-  /** `forward` is the direction from the process that dials to the one that listens. */
+  /** Sets the rules for both directions. `forward` is the direction from the connecting process to the listening one. */
   apply(forward: LinkRule, backward = forward): void {
     this.#forward = forward
     this.#backward = backward
     for (const pipe of this.#pipes) pipe.apply(pipe.isForward ? forward : backward)
   }
 
-  /** New connections are reset at once. */
+  /** Sets whether new connections are reset immediately. */
   refuse(refusing: boolean): void {
     this.#refusing = refusing
   }
@@ -96,12 +96,12 @@ export class TcpProxy {
       pipe.stop()
       sink.resetAndDestroy()
     })
-    // An error closes the source, and its close resets the sink.
+    // An error closes the source, which in turn resets the sink.
     source.on('error', () => {})
   }
 }
 
-/** Bytes of one connection in one direction, in order. */
+/** Forwards one direction of one connection, in order. */
 class Pipe {
   #rule = CLEAR
   #queue: { readonly piece: Buffer; readonly dueMs: number }[] = []

@@ -10,7 +10,7 @@ import { EventClient } from '../../support/event-client.js'
 const ssl = 'axoniq.axonserver.ssl'
 
 t.test(
-  'three nodes form a cluster with mutual TLS and access control everywhere',
+  'three nodes form a cluster with mTLS and access control on all ports',
   { timeout: 300_000 },
   async t => {
     const directory = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
@@ -85,7 +85,11 @@ t.test(
     )
     t.teardown(() => client.close())
     await client.append('order-1', 0, 10)
-    t.equal((await client.read(10)).length, 10, 'the certificate names the application, no token is needed')
+    t.equal(
+      (await client.read(10)).length,
+      10,
+      'the certificate identifies the application, so no token is needed'
+    )
     const unnamed = ['operator.key', 'operator.pem'].map(name => readFileSync(certs(name)))
     const stranger = new EventClient(
       nodes.server('node-2').address,

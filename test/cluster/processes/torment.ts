@@ -21,7 +21,7 @@ export interface NemesisOptions {
 }
 
 export interface NemesisReport {
-  /** How often each fault happened. */
+  /** How many times each fault was injected. */
   readonly faults: Readonly<Record<string, number>>
   readonly operations: { readonly ok: number; readonly fail: number; readonly unknown: number }
   readonly reads: number
@@ -33,11 +33,11 @@ export interface NemesisReport {
 }
 
 /**
- * Causes one fault after the other while clients work. Then it ends all faults, and checks that all nodes serve and have the same events,
- * and that the history is right. Throws when a rule is broken.
+ * Injects one fault after another while clients run. Then heals everything, and checks that all nodes are serving, that they have the same
+ * events, and that the history is consistent. Throws on any violation.
  */
 export async function torment(processes: RaftProcesses, options: NemesisOptions): Promise<NemesisReport> {
-  // The clients have their own source of random numbers, so that the order of the faults depends on the seed only.
+  // The clients have their own random number generator, so that the order of the faults depends only on the seed.
   const random = new SeededRandom(options.seed)
   const history = new History()
   const clients = new HistoryClients({
@@ -57,7 +57,7 @@ export async function torment(processes: RaftProcesses, options: NemesisOptions)
   }
   await processes.serving(AGREE_DEADLINE_MS)
   await settled(processes, AGREE_DEADLINE_MS)
-  // One after the other: a client that decodes five long streams at once may answer pings too late, and is disconnected.
+  // Read sequentially, because a client that decodes five long streams at once may miss pings and be disconnected.
   const logs: LoggedValue[][] = []
   for (const node of processes.nodes) logs.push(await wholeLog(node))
   const digests = await digestsOf(processes)
@@ -86,7 +86,7 @@ async function runFaults(
   let round: string[] = []
   while (performance.now() < endMs) {
     await new Promise(resolve => setTimeout(resolve, REST_MS))
-    // Each round has every fault once, in an order of its own.
+    // Each round injects every fault once, in random order.
     if (round.length === 0) round = shuffled(Object.keys(faults), context.random)
     const name = round.pop()!
     const words = await (faults[name] as Fault)(context)
@@ -110,7 +110,7 @@ async function wholeLog(node: RaftProcess): Promise<LoggedValue[]> {
     demand(
       values.length === length,
       'gapless scans',
-      () => `${node.name} gave ${values.length} of ${length} events`
+      () => `${node.name} returned ${values.length} of ${length} events`
     )
     return values
   } finally {
@@ -118,7 +118,7 @@ async function wholeLog(node: RaftProcess): Promise<LoggedValue[]> {
   }
 }
 
-/** Digests of the nodes that store events. */
+/** Returns a digest of the event files of each node that stores events. */
 async function digestsOf({ nodes }: RaftProcesses): Promise<string[]> {
   const digests = await Promise.all(
     nodes.map(async ({ probe }) => {
@@ -137,7 +137,7 @@ function checkEqual(logs: readonly (readonly LoggedValue[])[], digests: readonly
     demand(digest === digests[0], 'equal states', () => `digests ${digests.join(', ')}`)
 }
 
-/** Checks that no group has stopped after an error. Resolves with the newest term. */
+/** Checks that no group has stopped after an error, and returns the highest term. */
 async function checkAlive(processes: RaftProcesses): Promise<number> {
   const statuses = await Promise.all(processes.nodes.map(node => node.status()))
   statuses.forEach((status, i) => {

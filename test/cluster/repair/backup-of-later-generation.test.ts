@@ -4,7 +4,7 @@ import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, scrub, write } from './corruption.js'
 
-t.test('a context that was created again is repaired from the folder of its backup', async t => {
+t.test('a recreated context can be repaired from its backup directory', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.admin.deleteContext(CONTEXT)
   await tiered.admin.createContext({ context: CONTEXT })

@@ -6,7 +6,7 @@ import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nod
 import { flip, untilFinding, untilHealed } from './corruption.js'
 
 t.test(
-  'the status says how to replace a closed replica whose corrupt event was transformed meanwhile',
+  'the status explains how to replace a closed replica whose corrupt event has since been transformed',
   async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
     await tiered.fill(5)

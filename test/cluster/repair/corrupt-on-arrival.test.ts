@@ -4,7 +4,7 @@ import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, range, TieredNodes } from '../retention/tiered-nodes.js'
 
 t.test(
-  'a replica whose received file is corrupt when it is installed is repaired, and serves again',
+  'a replica that installs a corrupt file from a state transfer is repaired and serves again',
   async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: '' })
     await tiered.fill(5)
@@ -28,7 +28,7 @@ t.test(
   }
 )
 
-t.test('a disk that fills up while a received state is installed stops only that replica', async t => {
+t.test('a disk that fills up while a state transfer is being installed stops only that replica', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: '' })
   await tiered.fill(5)
   const { disk, eventStore } = tiered.nodes.node('b')

@@ -9,7 +9,7 @@ export function fileOf(segment: number): string {
   return `/events/${CONTEXT}/${segmentFileName(segment, '.events')}`
 }
 
-/** The position of the record of an event of `TieredNodes.fill`, which stores one event at a time. */
+/** Returns the file and byte offset of an event written by `TieredNodes.fill`, which stores one event per record. */
 export function recordOf(fs: Disk, token: number): { readonly path: string; readonly position: number } {
   const first = (path: string) => Number(/(\d+)\.events$/.exec(path)![1])
   const paths = fs.paths.filter(path => new RegExp(`^/events/${CONTEXT}/\\d+\\.events$`).test(path)).sort()
@@ -40,7 +40,7 @@ export function eventFiles(fs: Disk): Record<string, string> {
   return Object.fromEntries(paths.map(path => [path, fs.contentOf(path).toString('base64')]))
 }
 
-/** Cuts the power of all these nodes after a checkpoint, lets `meanwhile` change their disks, and starts them again. */
+/** Crashes these nodes after a checkpoint, lets `meanwhile` modify their disks, and restarts them. */
 export async function whileDown(
   { nodes, group }: TieredNodes,
   names: readonly string[],
@@ -55,7 +55,7 @@ export async function whileDown(
   for (const [i, name] of names.entries()) await nodes.start(name, disks[i])
 }
 
-/** Runs a pass, and returns the tokens that are still corrupt when each file has had an attempt. */
+/** Runs a scrub, and returns the tokens that are still corrupt after one repair attempt per file. */
 export async function scrub({ nodes }: TieredNodes, name: string): Promise<string[]> {
   const { repair } = nodes.node(name).cluster
   repair.scrub()
@@ -77,8 +77,8 @@ export function untilHealed({ nodes, admin }: TieredNodes, ...names: string[]): 
 
 export async function untilFinding({ admin }: TieredNodes, title: RegExp) {
   const find = () => admin.health().findings.find(finding => title.test(finding.title))
-  await until(`the status says ${title}`, () => find() !== undefined).catch((error: Error) => {
-    throw new Error(`${error.message}, but ${JSON.stringify(admin.health())}`)
+  await until(`the status reports ${title}`, () => find() !== undefined).catch((error: Error) => {
+    throw new Error(`${error.message}; the status is ${JSON.stringify(admin.health())}`)
   })
   return find()!
 }

@@ -7,7 +7,7 @@ import { virtualTime } from '../memory/virtual-time.js'
 import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, scrub, whileDown } from './corruption.js'
 
-/** Longer than two attempts to reopen a replica. */
+/** Long enough for two attempts to reopen a replica. */
 const RETRIES_MS = 11_000
 const BACKUP = `/backup/${CONTEXT}`
 
@@ -24,7 +24,7 @@ async function recover(node: MemoryNode, scope: RecoveryScope = {}) {
   return node.cluster.quorumRecovery.recover({ ...(await previewOf(node, scope)), ...scope, by: 'me' })
 }
 
-/** `_admin` needs a and b. The context has 25 events on a, b and c. */
+/** Forms a cluster in which `_admin` needs both a and b, and the context has 25 events on a, b and c. */
 async function filled(t: Test): Promise<TieredNodes> {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })
   await tiered.admin.setMember('_admin', { node: 'b', role: 'PRIMARY' })
@@ -34,7 +34,7 @@ async function filled(t: Test): Promise<TieredNodes> {
   return tiered
 }
 
-/** Only a is left, with a corrupt event in this segment. It has an intact copy of the file in `BACKUP`. */
+/** Leaves a as the only running node, with a corrupt event in this segment and an intact copy of the file in `BACKUP`. */
 async function corruptSurvivor(t: Test, segment: number) {
   const tiered = await filled(t)
   for (const name of ['b', 'c']) tiered.nodes.crash(name)
@@ -57,7 +57,9 @@ t.test('an I/O error while the survivor opens its replica only delays the recove
   await until('b has a new id', () => b.cluster.record?.disk === b.journal.identity)
   breakVolume(b, 'open')
   const recovering = recover(b, { context: CONTEXT })
-  await until('it has failed', () => b.eventStore.hasFailed({ name: CONTEXT, group: tiered.group }))
+  await until('opening the replica has failed', () =>
+    b.eventStore.hasFailed({ name: CONTEXT, group: tiered.group })
+  )
   await virtualTime.sleep(RETRIES_MS)
   disk.fs.injectFault(undefined)
   await recovering
@@ -68,28 +70,31 @@ for (const [which, segment] of [
   ['a sealed', 0],
   ['the active', 20]
 ] as const)
-  t.test(`corruption in ${which} segment of the survivor stays known, and can be repaired`, async t => {
-    const { tiered, a } = await corruptSurvivor(t, segment)
-    await recover(a)
-    await virtualTime.sleep(RETRIES_MS)
-    t.strictSame(
-      tiered.admin
-        .health()
-        .findings.map(({ kind }) => kind)
-        .slice(0, 1),
-      ['eventsUnreadable']
-    )
-    await a.cluster.repair.repair(CONTEXT, BACKUP)
-    await virtualTime.sleep(RETRIES_MS)
-    t.strictSame(await tiered.read('a'), range(0, 25))
-  })
+  t.test(
+    `corruption in ${which} segment of the survivor is still reported after recovery, and can be repaired`,
+    async t => {
+      const { tiered, a } = await corruptSurvivor(t, segment)
+      await recover(a)
+      await virtualTime.sleep(RETRIES_MS)
+      t.strictSame(
+        tiered.admin
+          .health()
+          .findings.map(({ kind }) => kind)
+          .slice(0, 1),
+        ['eventsUnreadable']
+      )
+      await a.cluster.repair.repair(CONTEXT, BACKUP)
+      await virtualTime.sleep(RETRIES_MS)
+      t.strictSame(await tiered.read('a'), range(0, 25))
+    }
+  )
 
-t.test('the preview says that events of the survivor are corrupt', async t => {
+t.test('the preview warns that the survivor has corrupt events', async t => {
   const { a } = await corruptSurvivor(t, 0)
   t.match((await previewOf(a)).warnings.join(), /corrupt events in orders/)
 })
 
-t.test('the preview neither writes off nor overlooks a replica that has stopped', async t => {
+t.test('the preview reports a stopped replica without treating its events as lost', async t => {
   const tiered = await filled(t)
   const [a, c] = [tiered.nodes.node('a'), tiered.nodes.node('c')]
   breakVolume(c, 'write')

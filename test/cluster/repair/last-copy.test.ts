@@ -19,7 +19,7 @@ async function alone(t: Test, dcb = false) {
   return { tiered, fs: node().disk.fs, repair: () => node().cluster.repair }
 }
 
-/** The tokens of the placeholders. Throws if another event is not as it was. */
+/** Returns the tokens of the placeholders. Throws if any other event has changed. */
 async function placeholders(tiered: TieredNodes, before: readonly string[], name = 'a'): Promise<number[]> {
   const now = await streamOf(tiered.store(name))
   const changed = range(0, before.length).filter(token => now[token] !== before[token])
@@ -27,7 +27,7 @@ async function placeholders(tiered: TieredNodes, before: readonly string[], name
   return changed
 }
 
-/** The context takes appends, has no gap in its aggregate, and is intact, also after a restart. */
+/** Asserts that the context accepts appends, has no gap in its aggregate, and is intact, including after a restart. */
 async function goesOn(t: Test, tiered: TieredNodes): Promise<void> {
   await untilHealed(tiered, 'a')
   await tiered.fill(COUNT + 1)
@@ -37,30 +37,33 @@ async function goesOn(t: Test, tiered: TieredNodes): Promise<void> {
   t.same(await scrub(tiered, 'a'), [])
 }
 
-t.test('the other events stay readable, the status names the tokens, and a backup repairs them', async t => {
-  const { tiered, fs, repair } = await alone(t)
-  const backup = fileOf(10).replace('/events/', '/monday/contexts/')
-  await write(fs, backup, fs.contentOf(fileOf(10)))
-  await whileDown(tiered, ['a'], () => flip(fs, 12))
-  await t.rejects(streamOf(tiered.store('a')), /the event with token 12 does not match its checksum/)
-  t.equal((await tiered.store('a').state.segments.cursor(10).next(100, 1e6)).events.length, 2)
-  t.equal((await streamOf(tiered.store('a'), 13)).length, COUNT - 13)
-  t.same(await eventually(() => tiered.read('a', 13)), range(13, COUNT))
-  t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
-    severity: 'broken',
-    remedy: /myelin repair -c orders .*--from DIRECTORY.*--accept-loss/
-  })
-  await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
-  await tiered.restart('a')
-  await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
-  t.equal(repair().status.corrupt[0]?.tokens, '12', 'a restart does not forget it')
-  await t.rejects(repair().repair(CONTEXT, '/tuesday'), /found no event files/)
-  await repair().repair(CONTEXT, '/monday')
-  t.ok(fs.contentOf(fileOf(10)).equals(fs.contentOf(backup)))
-  await goesOn(t, tiered)
-})
+t.test(
+  'intact events stay readable, the status names the corrupt tokens, and a backup repairs them',
+  async t => {
+    const { tiered, fs, repair } = await alone(t)
+    const backup = fileOf(10).replace('/events/', '/monday/contexts/')
+    await write(fs, backup, fs.contentOf(fileOf(10)))
+    await whileDown(tiered, ['a'], () => flip(fs, 12))
+    await t.rejects(streamOf(tiered.store('a')), /the event with token 12 does not match its checksum/)
+    t.equal((await tiered.store('a').state.segments.cursor(10).next(100, 1e6)).events.length, 2)
+    t.equal((await streamOf(tiered.store('a'), 13)).length, COUNT - 13)
+    t.same(await eventually(() => tiered.read('a', 13)), range(13, COUNT))
+    t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
+      severity: 'broken',
+      remedy: /myelin repair -c orders .*--from DIRECTORY.*--accept-loss/
+    })
+    await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
+    await tiered.restart('a')
+    await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
+    t.equal(repair().status.corrupt[0]?.tokens, '12', 'the corruption is remembered across a restart')
+    await t.rejects(repair().repair(CONTEXT, '/tuesday'), /found no event files/)
+    await repair().repair(CONTEXT, '/monday')
+    t.ok(fs.contentOf(fileOf(10)).equals(fs.contentOf(backup)))
+    await goesOn(t, tiered)
+  }
+)
 
-t.test('placeholders take the place of lost events, lost headers and a lost file', async t => {
+t.test('placeholders replace lost events, lost headers and a lost file', async t => {
   const { tiered, fs, repair } = await alone(t)
   const before = await streamOf(tiered.store('a'))
   await whileDown(tiered, ['a'], async () => {
@@ -83,7 +86,7 @@ t.test('placeholders take the place of lost events, lost headers and a lost file
   await goesOn(t, tiered)
 })
 
-t.test('a context that corruption keeps closed loses no more than the corrupt events', async t => {
+t.test('a context that is closed because of corruption loses only the corrupt events', async t => {
   const { tiered, fs, repair } = await alone(t)
   const before = await streamOf(tiered.store('a'))
   await whileDown(tiered, ['a'], () => {
@@ -96,13 +99,13 @@ t.test('a context that corruption keeps closed loses no more than the corrupt ev
     tiered.admin.health().findings.map(({ kind }) => kind),
     ['eventsUnreadable']
   )
-  t.equal(fs.contentOf(fileOf(30)).length, length, 'the file is not cut')
+  t.equal(fs.contentOf(fileOf(30)).length, length, 'the file is not truncated')
   await repair().acceptLoss(CONTEXT)
   t.same(await placeholders(tiered, before), [30, 32, 33])
   await goesOn(t, tiered)
 })
 
-t.test('accepting the loss of a transformed segment brings no erased content back', async t => {
+t.test('accepting the loss of a transformed segment does not bring back erased content', async t => {
   const { tiered, fs, repair } = await alone(t)
   const old = fs.contentOf(fileOf(0))
   await write(fs, fileOf(0).replace(`/events/${CONTEXT}`, '/old'), old)
@@ -136,7 +139,7 @@ t.test('a lost event of a DCB context loses its tags', async t => {
   )
 })
 
-t.test('one command gives an event up on all members, with equal files', async t => {
+t.test('one command accepts a loss on all members and leaves their files identical', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   const diskOf = (name: string) => tiered.nodes.node(name).disk.fs
   await tiered.fill(COUNT)
@@ -154,7 +157,7 @@ t.test('one command gives an event up on all members, with equal files', async t
   await goesOn(t, tiered)
 })
 
-t.test('the quarantine of a former member repairs the only replica', async t => {
+t.test('the only replica is repaired from the quarantine of a former member', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   await tiered.fill(COUNT)
   await tiered.untilEvent(COUNT - 1, 'b')

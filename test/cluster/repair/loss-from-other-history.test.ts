@@ -7,7 +7,7 @@ import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, recordOf, scrub, whileDown, write } from './corruption.js'
 
-/** Like `TieredNodes.fill`, with another text of the same length. */
+/** Like `TieredNodes.fill`, but with a different payload of the same length. */
 async function fillOther(tiered: TieredNodes, count: number): Promise<void> {
   const store = tiered.store('a')
   for (let n = store.lastToken() + 1; n < count; n++)
@@ -22,7 +22,7 @@ function behead(fs: MemoryDisk['fs'], ...tokens: number[]): void {
 }
 
 for (const forkedEvents of [7, 14])
-  t.test(`accepting a loss takes no event from a forked member that has ${forkedEvents}`, async t => {
+  t.test(`accepting a loss takes no events from a forked member that has ${forkedEvents} events`, async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
     const { nodes, group } = tiered
     await tiered.fill(5)
@@ -47,7 +47,7 @@ for (const forkedEvents of [7, 14])
     t.notOk(disk.fs.contentOf(fileOf(0)).includes('other'))
   })
 
-t.test('a folder of another context is refused, also if a record header is lost in it too', async t => {
+t.test('a directory from another context is rejected, even if it has also lost a record header', async t => {
   const other = await TieredNodes.form(t, { a: 'PRIMARY' })
   await fillOther(other, 15)
   await whileDown(other, ['a'], fs => behead(fs, 5))

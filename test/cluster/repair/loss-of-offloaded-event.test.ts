@@ -8,21 +8,24 @@ import { until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, recordOf, scrub, untilHealed, whileDown } from './corruption.js'
 
-t.test('a primary reads an offloaded segment after the SECONDARY has given up one of its events', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
-  await tiered.fill(35)
-  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
-  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
-  await whileDown(tiered, ['s'], fs => flip(fs, 12))
-  t.same(await scrub(tiered, 's'), ['12'])
-  t.same(await eventually(() => tiered.nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [[12, 13]])
-  await tiered.restart('a')
-  await untilHealed(tiered, 'a', 's')
-  await tiered.untilRounds(3)
-  t.same(await scrub(tiered, 'a'), [])
-  t.equal(tiered.admin.health().severity, 'works')
-  t.same(await tiered.read('a', 13).catch(String), range(13, 35))
-})
+t.test(
+  'a primary can read an offloaded segment after the SECONDARY has accepted the loss of one of its events',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
+    await tiered.fill(35)
+    await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+    await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+    await whileDown(tiered, ['s'], fs => flip(fs, 12))
+    t.same(await scrub(tiered, 's'), ['12'])
+    t.same(await eventually(() => tiered.nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [[12, 13]])
+    await tiered.restart('a')
+    await untilHealed(tiered, 'a', 's')
+    await tiered.untilRounds(3)
+    t.same(await scrub(tiered, 'a'), [])
+    t.equal(tiered.admin.health().severity, 'works')
+    t.same(await tiered.read('a', 13).catch(String), range(13, 35))
+  }
+)
 
 type Disk = MemoryDisk['fs']
 
@@ -47,9 +50,9 @@ async function offloadedAndCorrupt(...options: Parameters<typeof offloaded>): Pr
   return tiered
 }
 
-t.test('a primary that was not told of the loss notices it at its next read', async t => {
+t.test('a primary that was not notified of the loss detects it on its next read', async t => {
   const tiered = await offloadedAndCorrupt(t, { segmentBytes: 100_000 })
-  // As if the node had crashed before it told the other members.
+  // Simulate a crash before the node notified the other members.
   const { integrity } = tiered.nodes.node('s').eventStore
   t.same(await eventually(() => integrity.acceptLoss({ name: CONTEXT, group: tiered.group })), [[12, 13]])
   await tiered.restart('a')
@@ -70,33 +73,43 @@ t.test('the lost event loses its tags on the primary too, and the next backup is
 
 for (const [what, destroy, lost] of [
   ['a whole file', (fs: Disk) => fs.remove(fileOf(16)), [16, 32]],
-  ['the records around its end', (fs: Disk) => fs.zero(fileOf(0), recordOf(fs, 8).position, 20_000), [8, 12]]
+  [
+    "the records around the segment's end",
+    (fs: Disk) => fs.zero(fileOf(0), recordOf(fs, 8).position, 20_000),
+    [8, 12]
+  ]
 ] as const)
-  t.test(`a segment stays readable when a SECONDARY with other bounds loses ${what}`, async t => {
+  t.test(
+    `a segment stays readable when a SECONDARY with different segment boundaries loses ${what}`,
+    async t => {
+      const tiered = await offloaded(t, { segmentBytes: 100_000 })
+      await whileDown(tiered, ['s'], destroy)
+      await scrub(tiered, 's')
+      t.same(await eventually(() => tiered.nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [lost])
+      await tiered.restart('a')
+      await untilHealed(tiered, 'a', 's')
+      t.same(await tiered.read('a'), range(0, 35))
+    }
+  )
+
+t.test(
+  'after the loss of a transformed file is accepted, the primaries get new replicas as documented',
+  async t => {
     const tiered = await offloaded(t, { segmentBytes: 100_000 })
-    await whileDown(tiered, ['s'], destroy)
+    const { admin, nodes, group } = tiered
+    const applied = (name: string) => nodes.node(name).consensus.status(group)?.applied
+    await transform(tiered.store('a'), new Map([[18, event('long', 18, 1018, 'erased')]]))
+    await until('s has caught up', () => applied('s') === applied('a'))
+    await whileDown(tiered, ['s'], fs => fs.remove(fileOf(16)))
     await scrub(tiered, 's')
-    t.same(await eventually(() => tiered.nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [lost])
-    await tiered.restart('a')
+    t.same(await eventually(() => nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [[16, 32]])
+
+    await admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
+    await eventually(() => admin.removeMember(CONTEXT, 'a'))
+    await until('a has left', () => applied('a') === undefined)
+    await admin.setMember(CONTEXT, { node: 'a', role: 'PRIMARY' })
+    await tiered.untilEvent(34, 'a')
     await untilHealed(tiered, 'a', 's')
     t.same(await tiered.read('a'), range(0, 35))
-  })
-
-t.test('after a transformed file is given up, the primaries get new replicas as the manual says', async t => {
-  const tiered = await offloaded(t, { segmentBytes: 100_000 })
-  const { admin, nodes, group } = tiered
-  const applied = (name: string) => nodes.node(name).consensus.status(group)?.applied
-  await transform(tiered.store('a'), new Map([[18, event('long', 18, 1018, 'erased')]]))
-  await until('s has caught up', () => applied('s') === applied('a'))
-  await whileDown(tiered, ['s'], fs => fs.remove(fileOf(16)))
-  await scrub(tiered, 's')
-  t.same(await eventually(() => nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [[16, 32]])
-
-  await admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
-  await eventually(() => admin.removeMember(CONTEXT, 'a'))
-  await until('a has left', () => applied('a') === undefined)
-  await admin.setMember(CONTEXT, { node: 'a', role: 'PRIMARY' })
-  await tiered.untilEvent(34, 'a')
-  await untilHealed(tiered, 'a', 's')
-  t.same(await tiered.read('a'), range(0, 35))
-})
+  }
+)

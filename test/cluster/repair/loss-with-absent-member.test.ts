@@ -12,7 +12,7 @@ t.test('the loss of events in a transformed segment is not accepted while a memb
   await tiered.untilEvent(14, 'b')
   await transform(tiered.store('a'), new Map([[3, event('long', 3, 1003, 'erased')]]))
   await until(
-    'b has rewritten',
+    'b has rewritten the segment',
     () => tiered.store('b').state.segments.segmentOf(0).version === 1 && isFinished(tiered.store('b'))
   )
   const before = await streamOf(tiered.store('a'))

@@ -6,7 +6,7 @@ import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, scrub, write } from './corruption.js'
 
-t.test('a transformed file of another context does not pass for a newer version', async t => {
+t.test('a transformed file from another context is not mistaken for a newer version', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { disk } = tiered.nodes.node('a')
   await tiered.fill(15)

@@ -5,7 +5,7 @@ import { transform } from '../../eventstore/transformations/transformation-fixtu
 import { TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf } from './corruption.js'
 
-t.test('a file from before an erasure that is copied over the open one is not served', async t => {
+t.test('a file from before an erasure is not served if it is copied over the open file', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const aggregates = tiered.store('a').feature(aggregateFeature)
   await aggregates.append([event('customer', 0, 1000, 'Jane Roe, 12 High Street')])
@@ -20,7 +20,7 @@ t.test('a file from before an erasure that is copied over the open one is not se
   }
   t.notMatch(await read(), /Jane Roe/)
   t.not(fs.contentOf(fileOf(0)).length, old.length, 'the versions differ in length')
-  // As `cp` does it: the inode stays.
+  // Overwrite in place and keep the inode, as `cp` does.
   const file = await fs.open(fileOf(0), 'write')
   await file.truncate(0)
   await file.write([old], 0)

@@ -7,7 +7,7 @@ import { fileOf, flip, recordOf, scrub, untilFinding, whileDown, write } from '.
 
 const COUNT = 38
 
-/** The folder /monday on node a has the first five events of a segment. */
+/** Forms a cluster in which the backup directory /monday on node a has the first five events of a segment. */
 async function withBackup(t: Test, segment: number, others: Record<string, string> = {}) {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', ...others })
   await tiered.fill(COUNT)
@@ -36,28 +36,31 @@ for (const [kind, segment] of [
   ['the active segment', 30],
   ['a closed context', 30]
 ] as const)
-  t.test(`${kind} keeps the event that a backup has, although it lacks another`, async t => {
-    const { tiered, fs, backup, changed, repair } = await withBackup(t, segment)
-    const [saved, lost] = [segment + 2, segment + 6]
-    if (kind === 'a closed context') {
-      await whileDown(tiered, ['a'], () => flip(fs, saved, lost))
-      await untilFinding(tiered, /no replica is intact/)
-    } else {
-      flip(fs, saved, lost)
-      await scrub(tiered, 'a')
+  t.test(
+    `${kind} keeps an event repaired from a backup, even if the backup lacks another corrupt event`,
+    async t => {
+      const { tiered, fs, backup, changed, repair } = await withBackup(t, segment)
+      const [saved, lost] = [segment + 2, segment + 6]
+      if (kind === 'a closed context') {
+        await whileDown(tiered, ['a'], () => flip(fs, saved, lost))
+        await untilFinding(tiered, /no replica is intact/)
+      } else {
+        flip(fs, saved, lost)
+        await scrub(tiered, 'a')
+      }
+      t.same(await repair().repair(CONTEXT, '/monday'), [[saved, saved + 1]])
+      await untilFinding(tiered, new RegExp(`^Event ${lost} of`))
+      await fs.remove(backup)
+      await tiered.nodes.start('a', tiered.nodes.crash('a'))
+      await untilFinding(tiered, new RegExp(`^Event ${lost} of`))
+      t.same(await repair().acceptLoss(CONTEXT), [[lost, lost + 1]])
+      t.same(await changed(), [lost])
     }
-    t.same(await repair().repair(CONTEXT, '/monday'), [[saved, saved + 1]])
-    await untilFinding(tiered, new RegExp(`^Event ${lost} of`))
-    await fs.remove(backup)
-    await tiered.nodes.start('a', tiered.nodes.crash('a'))
-    await untilFinding(tiered, new RegExp(`^Event ${lost} of`))
-    t.same(await repair().acceptLoss(CONTEXT), [[lost, lost + 1]])
-    t.same(await changed(), [lost])
-  })
+  )
 
-t.test('a partial repair takes no event that the record header does not prove', async t => {
+t.test('a partial repair rejects an event that does not match its record header', async t => {
   const { tiered, fs, backup, repair } = await withBackup(t, 10)
-  // A valid frame of the same length, but of another event.
+  // A valid frame of the same length, but from a different event.
   const [from, to, end] = [11, 12, 13].map(token => recordOf(fs, token).position) as [number, number, number]
   const content = Buffer.from(fs.contentOf(backup))
   t.equal(to - from, end - to)
@@ -70,37 +73,43 @@ t.test('a partial repair takes no event that the record header does not prove', 
   t.ok(fs.contentOf(fileOf(10)).equals(corrupt))
 })
 
-t.test('what a backup has of a missing file is not given up, also after a restart', async t => {
-  const { tiered, changed, repair } = await withBackup(t, 10)
-  await loseFile(tiered, 'a')
-  await scrub(tiered, 'a')
-  t.match(await untilFinding(tiered, /^Events 10-19/), { meaning: /^Event files on a are missing\./ })
-  t.same(await repair().repair(CONTEXT, '/monday'), [])
-  t.match(repair().status.corrupt, [
-    { supplied: { folders: ['/monday'], tokens: '10-14', lacking: '15-19' } }
-  ])
-  await tiered.nodes.start('a', tiered.nodes.crash('a'))
-  await until('the status names the folder', () =>
-    tiered.admin
-      .health()
-      .findings.some(({ meaning }) => /10-14 are available in \/monday on a; 15-19 are not/.test(meaning))
-  )
-  t.same(await repair().acceptLoss(CONTEXT), [[15, 20]])
-  t.same(await changed(), range(15, 20))
-})
+t.test(
+  'events of a missing file that a backup has are not accepted as lost, even after a restart',
+  async t => {
+    const { tiered, changed, repair } = await withBackup(t, 10)
+    await loseFile(tiered, 'a')
+    await scrub(tiered, 'a')
+    t.match(await untilFinding(tiered, /^Events 10-19/), { meaning: /^Event files on a are missing\./ })
+    t.same(await repair().repair(CONTEXT, '/monday'), [])
+    t.match(repair().status.corrupt, [
+      { supplied: { folders: ['/monday'], tokens: '10-14', lacking: '15-19' } }
+    ])
+    await tiered.nodes.start('a', tiered.nodes.crash('a'))
+    await until('the status names the backup directory', () =>
+      tiered.admin
+        .health()
+        .findings.some(({ meaning }) => /10-14 are available in \/monday on a; 15-19 are not/.test(meaning))
+    )
+    t.same(await repair().acceptLoss(CONTEXT), [[15, 20]])
+    t.same(await changed(), range(15, 20))
+  }
+)
 
-t.test('the loss is refused while the backup is gone, until the operator gives that up too', async t => {
-  const { tiered, fs, backup, repair } = await withBackup(t, 10)
-  await loseFile(tiered, 'a')
-  await scrub(tiered, 'a')
-  await repair().repair(CONTEXT, '/monday')
-  await fs.remove(backup)
-  await t.rejects(repair().acceptLoss(CONTEXT), /tokens 10-14 were in \/monday on a.*--forget-folders/)
-  await repair().forgetDirectories(CONTEXT)
-  t.same(await repair().acceptLoss(CONTEXT), [[10, 20]])
-})
+t.test(
+  'a loss cannot be accepted while the backup is missing, unless the operator forgets that backup',
+  async t => {
+    const { tiered, fs, backup, repair } = await withBackup(t, 10)
+    await loseFile(tiered, 'a')
+    await scrub(tiered, 'a')
+    await repair().repair(CONTEXT, '/monday')
+    await fs.remove(backup)
+    await t.rejects(repair().acceptLoss(CONTEXT), /tokens 10-14 were in \/monday on a.*--forget-folders/)
+    await repair().forgetDirectories(CONTEXT)
+    t.same(await repair().acceptLoss(CONTEXT), [[10, 20]])
+  }
+)
 
-t.test('no member gives up what a backup on another one has', async t => {
+t.test('no member accepts the loss of events that are in a backup on another member', async t => {
   const { tiered, changed, repair } = await withBackup(t, 10, { b: 'PASSIVE_BACKUP' })
   await loseFile(tiered, 'a', 'b')
   for (const name of ['a', 'b']) await scrub(tiered, name)
@@ -110,7 +119,7 @@ t.test('no member gives up what a backup on another one has', async t => {
   t.same(await changed('b'), range(15, 20))
 })
 
-t.test('a read names the byte that the scrub names', async t => {
+t.test('a read and a scrub report the same byte offset', async t => {
   const { tiered, fs, repair } = await withBackup(t, 10)
   await whileDown(tiered, ['a'], () => flip(fs, 12))
   await scrub(tiered, 'a')

@@ -6,7 +6,7 @@ import { until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, scrub, whileDown } from './corruption.js'
 
-/** The events before 20 are deleted. The first file of `p` begins with event 16. */
+/** Forms a cluster in which the events before token 20 are deleted, and the first file on `p` starts at token 16. */
 async function partlyDeleted(t: Test): Promise<TieredNodes> {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' }, { secondaryTimeoutMs: 500 })
   tiered.nodes.segmentBytes.set('p', 100_000)
@@ -14,26 +14,26 @@ async function partlyDeleted(t: Test): Promise<TieredNodes> {
   await tiered.fill(25)
   await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E', p: 'E' })
-  await until('p has deleted', () => tiered.store('p').firstToken() === 20)
+  await until('p has deleted the old events', () => tiered.store('p').firstToken() === 20)
   return tiered
 }
 
-t.test('corruption in a deleted event does not spoil backups while the status is healthy', async t => {
+t.test('corruption in a deleted event affects neither the health status nor backups', async t => {
   const tiered = await partlyDeleted(t)
   await whileDown(tiered, ['p'], fs => flip(fs, 17))
   t.same(await scrub(tiered, 'p'), [])
-  await until('all is well', () => tiered.admin.health().severity === 'works')
+  await until('the cluster is healthy', () => tiered.admin.health().severity === 'works')
   t.same(gapsIn(await new BackupVolume().create(tiered.nodes.node('p'), '1')), [])
 })
 
-t.test('a file is repaired although some of its corrupt events are deleted everywhere', async t => {
+t.test('a file is repaired even if some of its corrupt events are deleted on every member', async t => {
   const tiered = await partlyDeleted(t)
   await whileDown(tiered, ['p'], fs => fs.zero(fileOf(16), 0, 40_000))
   t.same(await scrub(tiered, 'p'), [])
   t.same(await eventually(() => tiered.read('p', 20)), range(20, 25))
 })
 
-t.test('a partly deleted file that is missing is written again', async t => {
+t.test('a missing file of a partly deleted segment is recreated', async t => {
   const tiered = await partlyDeleted(t)
   await whileDown(tiered, ['p'], fs => fs.remove(fileOf(16)))
   t.same(await scrub(tiered, 'p'), [])
@@ -42,21 +42,21 @@ t.test('a partly deleted file that is missing is written again', async t => {
   t.same(await eventually(() => tiered.read('p', 20)), range(20, 25))
 })
 
-t.test('only an operator gives up an event that is not deleted', async t => {
+t.test('the loss of an event that is not deleted must be accepted by an operator', async t => {
   const tiered = await partlyDeleted(t)
   await whileDown(tiered, ['a', 'p'], (fs, i) => flip(fs, ...(i === 0 ? [22] : [17, 22])))
   t.same(await scrub(tiered, 'p'), ['22'])
   t.same(await eventually(() => tiered.nodes.node('p').cluster.repair.acceptLoss(CONTEXT)), [[22, 23]])
 })
 
-t.test('a stub in which a deletion ends is replaced by a file with its remaining events', async t => {
+t.test('a partly deleted stub is replaced by a file with its remaining events', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
   tiered.nodes.segmentBytes.set('s', 100_000)
   await tiered.restart('s')
   await tiered.fill(35)
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   await tiered.untilFiles({ a: '---E', s: 'EEE' })
-  // Deletion begins as soon as the SECONDARY is to leave, which may be before the primaries have fetched their files back.
+  // Deletion starts as soon as the SECONDARY's removal is requested, which may be before the primaries have fetched their files back.
   const retention = tiered.store('a').feature(retentionFeature)
   t.ok(await retention.delete(await retention.prepareDeletion(17)))
   await tiered.untilFiles({ s: 'EE', a: 'E-E' })
@@ -66,7 +66,7 @@ t.test('a stub in which a deletion ends is replaced by a file with its remaining
   await tiered.untilFiles({ a: 'EEE' })
 })
 
-t.test('a deleted event in the active segment does not keep the only replica closed', async t => {
+t.test('a corrupt deleted event in the active segment does not keep the only replica closed', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(8)
   const retention = tiered.store('a').feature(retentionFeature)

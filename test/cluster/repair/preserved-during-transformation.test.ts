@@ -9,7 +9,7 @@ import { fileOf } from './corruption.js'
 
 const CHANGES = new Map([3, 13].map(token => [token, event('long', token, 1000 + token, 'erased')]))
 
-/** Node `a` has rewritten the first of two segments, and cannot go on. The other nodes have rewritten none. */
+/** Forms a cluster in which node `a` has rewritten the first of two segments and is stuck. The other nodes have rewritten none. */
 async function halfTransformed(t: Test, roles: Record<string, string>): Promise<TieredNodes> {
   const tiered = await TieredNodes.form(t, roles)
   const isRewritten = () => tiered.logged('rewrote an event segment').length > 0
@@ -32,19 +32,22 @@ async function preserveAndCreate(tiered: TieredNodes, node: string): Promise<voi
   await until('the context is open', () => tiered.has(node))
 }
 
-t.test('a store that is preserved in the middle of a transformation finishes it afterwards', async t => {
-  const tiered = await halfTransformed(t, { a: 'PRIMARY' })
-  await preserveAndCreate(tiered, 'a')
-  tiered.nodes.node('a').disk.fs.injectFault(undefined)
-  await until('the transformation is finished', () => isFinished(tiered.store('a')))
-  const events = await streamOf(tiered.store('a'))
-  t.same(
-    range(0, 25).filter(token => events[token]!.includes('erased')),
-    [3, 13]
-  )
-})
+t.test(
+  'a store that is preserved during a transformation finishes the transformation afterwards',
+  async t => {
+    const tiered = await halfTransformed(t, { a: 'PRIMARY' })
+    await preserveAndCreate(tiered, 'a')
+    tiered.nodes.node('a').disk.fs.injectFault(undefined)
+    await until('the transformation is finished', () => isFinished(tiered.store('a')))
+    const events = await streamOf(tiered.store('a'))
+    t.same(
+      range(0, 25).filter(token => events[token]!.includes('erased')),
+      [3, 13]
+    )
+  }
+)
 
-t.test('a rewritten file that the manifest does not know yet is not repaired to its old version', async t => {
+t.test('a rewritten file that is not in the manifest yet is not repaired to its old version', async t => {
   const tiered = await halfTransformed(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   const { fs } = tiered.nodes.node('a').disk
   const rewritten = Buffer.from(fs.contentOf(fileOf(0)))
@@ -53,7 +56,7 @@ t.test('a rewritten file that the manifest does not know yet is not repaired to 
   await tiered.untilEvent(24, 'a')
   t.same(tiered.logged('repaired a preserved event store'), [])
   for (const name of ['a', 'b']) tiered.nodes.node(name).disk.fs.injectFault(undefined)
-  await until('both have finished', () => ['a', 'b'].every(name => isFinished(tiered.store(name))))
+  await until('both nodes have finished', () => ['a', 'b'].every(name => isFinished(tiered.store(name))))
   t.ok(fs.contentOf(fileOf(0).replace(CONTEXT, `${CONTEXT}.2`)).equals(rewritten))
 })
 

@@ -5,12 +5,12 @@ import { virtualTime } from '../memory/virtual-time.js'
 import { CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, scrub, whileDown } from './corruption.js'
 
-/** Longer than two attempts to reopen a replica, and shorter than the rest between two passes of the scrub. */
+/** Long enough for two attempts to reopen a replica, but shorter than the interval between scrub passes. */
 const RETRIES_MS = 11_000
 
 for (const restarts of [false, true])
   t.test(
-    `corruption stays known after a volume has failed${restarts ? ' across a restart' : ''}`,
+    `corruption is still reported after a volume failure${restarts ? ' and a restart' : ''}`,
     async t => {
       const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
       const { nodes, group } = tiered
@@ -29,7 +29,7 @@ for (const restarts of [false, true])
       breakVolume()
       await tiered.fill(26)
       await until('the replica has stopped', () => consensus.status(group) === undefined)
-      // As every repair of another context does.
+      // A repair in any other context would make the same call.
       nodes.node('a').eventStore.integrity.changed()
       if (restarts) {
         nodes.crash('a')

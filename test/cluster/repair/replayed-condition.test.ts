@@ -7,37 +7,43 @@ import { virtualTime } from '../memory/virtual-time.js'
 import { CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, scrub } from './corruption.js'
 
-t.test('a start that replays a condition over a corrupt event repairs it, and goes on', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }, { dcb: true })
-  const { nodes, group } = tiered
-  const store = tiered.store('a')
-  await tiered.fill(8)
-  // Between the check of the condition and its entry, a segment fills and a checkpoint is taken.
-  const propose = store.propose.bind(store)
-  store.propose = async entry => {
-    store.propose = propose
-    await tiered.fill(12)
-    await checkpointed(nodes.node('a'), group)
-    await nodes.node('a').eventStore.checkpointer.stop()
-    return propose(entry)
+t.test(
+  'a replay at startup that evaluates a condition over a corrupt event repairs the event and continues',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }, { dcb: true })
+    const { nodes, group } = tiered
+    const store = tiered.store('a')
+    await tiered.fill(8)
+    // Between the condition check and its log entry, fill a segment and take a checkpoint.
+    const propose = store.propose.bind(store)
+    store.propose = async entry => {
+      store.propose = propose
+      await tiered.fill(12)
+      await checkpointed(nodes.node('a'), group)
+      await nodes.node('a').eventStore.checkpointer.stop()
+      return propose(entry)
+    }
+    const tags = ['seat=1']
+    t.equal(
+      await append(store, [{ id: 'seat', name: 'Booked', tags }], { from: 8, criteria: [{ tags }] }),
+      12
+    )
+    await tiered.untilEvent(12, 'b')
+    const disk = nodes.crash('a')
+    // Simulate a crash before the tag tables were written.
+    for (const path of disk.fs.paths.filter(path => path.endsWith('.tags'))) await disk.fs.remove(path)
+    flip(disk.fs, 9)
+    const { eventStore } = await nodes.start('a', disk)
+    const endMs = virtualTime.monotonicMs() + 60_000
+    await until(
+      'the context is open or a minute has passed',
+      () => eventStore.knownHead(CONTEXT) === 13 || virtualTime.monotonicMs() > endMs
+    )
+    t.equal(eventStore.knownHead(CONTEXT), 13)
   }
-  const tags = ['seat=1']
-  t.equal(await append(store, [{ id: 'seat', name: 'Booked', tags }], { from: 8, criteria: [{ tags }] }), 12)
-  await tiered.untilEvent(12, 'b')
-  const disk = nodes.crash('a')
-  // The crash came before the tables of tags were written.
-  for (const path of disk.fs.paths.filter(path => path.endsWith('.tags'))) await disk.fs.remove(path)
-  flip(disk.fs, 9)
-  const { eventStore } = await nodes.start('a', disk)
-  const endMs = virtualTime.monotonicMs() + 60_000
-  await until(
-    'the context is open, or a minute has passed',
-    () => eventStore.knownHead(CONTEXT) === 13 || virtualTime.monotonicMs() > endMs
-  )
-  t.equal(eventStore.knownHead(CONTEXT), 13)
-})
+)
 
-/** Crashes follower b just before an entry whose condition makes it search the events 8 to 11. */
+/** Crashes follower b just before an entry whose condition requires a search of events 8 to 11. */
 async function crashBeforeCondition(t: Test) {
   const roles = { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }
   const tiered = await TieredNodes.form(t, roles, { dcb: true, secondaryTimeoutMs: 500 })
@@ -60,25 +66,28 @@ async function crashBeforeCondition(t: Test) {
   return { tiered, nodes, group, disk }
 }
 
-t.test('a follower whose condition meets an I/O error goes on when its volume works again', async t => {
-  const { tiered, nodes, group, disk } = await crashBeforeCondition(t)
-  const context = { name: CONTEXT, group }
-  // The first read is that of the footer, with which the replica opens.
-  let reads = 0
-  disk.fs.injectFault((operation, path) =>
-    operation === 'read' && path === fileOf(0) && ++reads > 1
-      ? new StorageIoError(`${path}: ESTALE`)
-      : undefined
-  )
-  const { eventStore } = await nodes.start('b', disk)
-  await until('b has stopped the context', () => eventStore.hasFailed(context))
-  disk.fs.injectFault(undefined)
-  await until('b has reopened it', () => !eventStore.hasFailed(context))
-  await tiered.untilEvent(12, 'b')
-  t.strictSame(nodes.fatals, [])
-})
+t.test(
+  'a follower whose condition check hits an I/O error continues once its volume works again',
+  async t => {
+    const { tiered, nodes, group, disk } = await crashBeforeCondition(t)
+    const context = { name: CONTEXT, group }
+    // Let the first read succeed: the replica reads the footer in order to open.
+    let reads = 0
+    disk.fs.injectFault((operation, path) =>
+      operation === 'read' && path === fileOf(0) && ++reads > 1
+        ? new StorageIoError(`${path}: ESTALE`)
+        : undefined
+    )
+    const { eventStore } = await nodes.start('b', disk)
+    await until('b has stopped the context', () => eventStore.hasFailed(context))
+    disk.fs.injectFault(undefined)
+    await until('b has reopened the context', () => !eventStore.hasFailed(context))
+    await tiered.untilEvent(12, 'b')
+    t.strictSame(nodes.fatals, [])
+  }
+)
 
-t.test('a follower whose condition meets a corrupt event goes on after a late repair', async t => {
+t.test('a follower whose condition check hits a corrupt event continues after a delayed repair', async t => {
   const { tiered, nodes, group, disk } = await crashBeforeCondition(t)
   const leaderFs = nodes.node('a').disk.fs
   for (const fs of [disk.fs, leaderFs]) flip(fs, 9)

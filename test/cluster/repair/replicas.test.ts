@@ -36,7 +36,7 @@ async function filled(t: Test, roles: Record<string, string>, options = {}) {
   return { tiered, diskOf: (name: string) => tiered.nodes.node(name).disk.fs }
 }
 
-t.test('reads wait for the repair of the events that they meet', async t => {
+t.test('reads that hit corrupt events wait for their repair', async t => {
   const { tiered, diskOf } = await filled(t, THREE)
   const [before, stream] = [eventFiles(diskOf('a')), await streamOf(tiered.store('c'))]
   flip(diskOf('a'), 2, 12, 30)
@@ -49,23 +49,29 @@ t.test('reads wait for the repair of the events that they meet', async t => {
   t.equal(tiered.store('a').corruption, undefined)
 })
 
-t.test('the background scrub finds corruption that nobody reads, also in the active segment', async t => {
-  const { tiered, diskOf } = await filled(t, THREE)
-  flip(diskOf('b'), 15, 33)
-  const { stats } = tiered.nodes.node('b').eventStore.integrity.repairer
-  await tiered.nodes.node('b').eventStore.integrity.scrubber.stop()
-  await whileDown(tiered, ['c'], fs => flip(fs, 7))
-  await until(
-    'c has repaired its file',
-    () => tiered.nodes.node('c').cluster.repair.status.filesRepaired === 1
-  )
-  t.equal(stats.found, 0, 'nothing but a scrub looks at these events')
-  await whileDown(tiered, ['b'], () => {})
-  await until('b has repaired both', () => tiered.nodes.node('b').cluster.repair.status.filesRepaired === 2)
-})
+t.test(
+  'the background scrub finds corruption that no read reaches, including in the active segment',
+  async t => {
+    const { tiered, diskOf } = await filled(t, THREE)
+    flip(diskOf('b'), 15, 33)
+    const { stats } = tiered.nodes.node('b').eventStore.integrity.repairer
+    await tiered.nodes.node('b').eventStore.integrity.scrubber.stop()
+    await whileDown(tiered, ['c'], fs => flip(fs, 7))
+    await until(
+      'c has repaired its file',
+      () => tiered.nodes.node('c').cluster.repair.status.filesRepaired === 1
+    )
+    t.equal(stats.found, 0, 'only a scrub reads these events')
+    await whileDown(tiered, ['b'], () => {})
+    await until(
+      'b has repaired both files',
+      () => tiered.nodes.node('b').cluster.repair.status.filesRepaired === 2
+    )
+  }
+)
 
 t.test(
-  'replicas that are all closed by corruption in their active segments heal without a leader',
+  'replicas that are all closed because of corruption in their active segments heal without a leader',
   async t => {
     const { tiered, diskOf } = await filled(t, THREE)
     const before = diskOf('a').contentOf(fileOf(30))
@@ -106,26 +112,29 @@ t.test('the status counts intact replicas, and a replica does not vouch for corr
   t.same(await tiered.read('a'), ALL)
 })
 
-t.test('missing files, and the file of another context, are replaced; the latter is kept', async t => {
-  const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
-  const other = await filled(t, { a: 'PRIMARY' })
-  const foreign = other.diskOf('a').contentOf(fileOf(10))
-  const before = eventFiles(diskOf('a'))
-  await whileDown(tiered, ['a'], async fs => {
-    for (const segment of [0, 30]) await fs.remove(fileOf(segment))
-    await write(fs, fileOf(10), foreign)
-  })
-  await untilHealed(tiered, 'a')
-  t.ok(Object.entries(before).every(([path, content]) => eventFiles(diskOf('a'))[path] === content))
-  const [entry] = await tiered.nodes.node('a').eventStore.quarantine.list()
-  t.ok(
-    diskOf('a')
-      .contentOf(fileOf(10).replace(`/events/${CONTEXT}`, entry!.directory))
-      .equals(foreign)
-  )
-})
+t.test(
+  'missing files and a file from another context are replaced, and the foreign file is quarantined',
+  async t => {
+    const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+    const other = await filled(t, { a: 'PRIMARY' })
+    const foreign = other.diskOf('a').contentOf(fileOf(10))
+    const before = eventFiles(diskOf('a'))
+    await whileDown(tiered, ['a'], async fs => {
+      for (const segment of [0, 30]) await fs.remove(fileOf(segment))
+      await write(fs, fileOf(10), foreign)
+    })
+    await untilHealed(tiered, 'a')
+    t.ok(Object.entries(before).every(([path, content]) => eventFiles(diskOf('a'))[path] === content))
+    const [entry] = await tiered.nodes.node('a').eventStore.quarantine.list()
+    t.ok(
+      diskOf('a')
+        .contentOf(fileOf(10).replace(`/events/${CONTEXT}`, entry!.directory))
+        .equals(foreign)
+    )
+  }
+)
 
-t.test('a file from before an erasure is not served, and gives way to the right one', async t => {
+t.test('a file from before an erasure is not served, and is replaced by the current version', async t => {
   const { tiered, diskOf } = await filled(
     t,
     { a: 'PRIMARY', b: 'PASSIVE_BACKUP' },
@@ -133,7 +142,10 @@ t.test('a file from before an erasure is not served, and gives way to the right 
   )
   const old = diskOf('a').contentOf(fileOf(0))
   await transform(tiered.store('a'), ERASURE)
-  await until('b has rewritten', () => tiered.store('b').state.segments.segmentOf(0).version === 1)
+  await until(
+    'b has rewritten the segment',
+    () => tiered.store('b').state.segments.segmentOf(0).version === 1
+  )
   const rewritten = diskOf('a').contentOf(fileOf(0))
   const ofB = tiered.nodes.crash('b')
   await whileDown(tiered, ['a'], fs => write(fs, fileOf(0), old))
@@ -145,12 +157,12 @@ t.test('a file from before an erasure is not served, and gives way to the right 
   t.same(await tiered.nodes.node('a').eventStore.quarantine.list(), [], 'the erased content is not kept')
 })
 
-t.test('a member that cannot rewrite a corrupt file takes the new version from the others', async t => {
+t.test('a member that cannot rewrite a corrupt file fetches the new version from the others', async t => {
   const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   const ofB = tiered.nodes.crash('b')
   ofB.fs.zero(fileOf(0), recordOf(ofB.fs, 5).position, 4096)
   await beginApplying(tiered.store('a'), ERASURE)
-  await until('a has rewritten', () => isFinished(tiered.store('a')))
+  await until('a has rewritten the segment', () => isFinished(tiered.store('a')))
   await tiered.nodes.start('b', ofB)
   await until('b has the new file', () =>
     diskOf('b')
@@ -160,7 +172,7 @@ t.test('a member that cannot rewrite a corrupt file takes the new version from t
   await untilHealed(tiered, 'b')
 })
 
-t.test('a new member gets intact files from a leader whose own are corrupt', async t => {
+t.test("a new member gets intact files even if the leader's files are corrupt", async t => {
   const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: '' })
   const before = eventFiles(diskOf('a'))
   for (const name of ['a', 'b']) await tiered.nodes.node(name).eventStore.integrity.scrubber.stop()
@@ -172,7 +184,7 @@ t.test('a new member gets intact files from a leader whose own are corrupt', asy
   t.equal(tiered.nodes.node('a').cluster.repair.status.filesRepaired, 3)
 })
 
-t.test('corrupt tables of tags and stubs are written again', async t => {
+t.test('corrupt tag tables and stubs are rebuilt', async t => {
   const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', s: 'SECONDARY' }, { dcb: true })
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   await tiered.untilFiles({ a: '---E' })
@@ -191,24 +203,27 @@ t.test('corrupt tables of tags and stubs are written again', async t => {
   t.same(await source(tiered.store('a'), { from: 0, criteria: [{ tags: ['n=1'] }] }), ['1'])
 })
 
-t.test('offloaded events are read, transformed and fetched from a member with other segments', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
-  const diskOf = (name: string) => tiered.nodes.node(name).disk.fs
-  tiered.nodes.segmentBytes.set('p', 100_000)
-  await tiered.restart('p')
-  await tiered.fill(COUNT)
-  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
-  await tiered.untilFiles({ a: '---E', s: 'EEEE', p: 'EEE' })
-  const original = diskOf('s').contentOf(fileOf(20))
-  tiered.nodes.crash('s')
-  await tiered.restart('a')
-  t.same(await eventually(() => tiered.read('a')), ALL)
-  await beginApplying(tiered.store('a'), ERASURE)
-  await until('it is applied', () => isFinished(tiered.store('a')))
-  t.same(await tiered.read('a'), ALL)
-  t.match((await streamOf(tiered.store('a')))[3], /erased/)
-  await tiered.admin.removeMember(CONTEXT, 's')
-  await tiered.untilFiles({ a: 'EEEE' })
-  t.ok(diskOf('a').contentOf(fileOf(20)).equals(original))
-  t.same(await scrub(tiered, 'a'), [])
-})
+t.test(
+  'offloaded events can be read, transformed and fetched from a member with different segment boundaries',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
+    const diskOf = (name: string) => tiered.nodes.node(name).disk.fs
+    tiered.nodes.segmentBytes.set('p', 100_000)
+    await tiered.restart('p')
+    await tiered.fill(COUNT)
+    await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+    await tiered.untilFiles({ a: '---E', s: 'EEEE', p: 'EEE' })
+    const original = diskOf('s').contentOf(fileOf(20))
+    tiered.nodes.crash('s')
+    await tiered.restart('a')
+    t.same(await eventually(() => tiered.read('a')), ALL)
+    await beginApplying(tiered.store('a'), ERASURE)
+    await until('the transformation is applied', () => isFinished(tiered.store('a')))
+    t.same(await tiered.read('a'), ALL)
+    t.match((await streamOf(tiered.store('a')))[3], /erased/)
+    await tiered.admin.removeMember(CONTEXT, 's')
+    await tiered.untilFiles({ a: 'EEEE' })
+    t.ok(diskOf('a').contentOf(fileOf(20)).equals(original))
+    t.same(await scrub(tiered, 'a'), [])
+  }
+)

@@ -13,7 +13,7 @@ t.test('a repair reads the three newest spare directories of another node', asyn
   await checkpointed(a, tiered.group)
   const spareFile = (generation: number, segment: number) =>
     fileOf(segment).replace(CONTEXT, `${CONTEXT}.${generation}`)
-  // Only the oldest of four has the segment.
+  // Only the oldest of the four directories has the segment.
   for (const [generation, segment] of [
     [5, 0],
     [4, 0],

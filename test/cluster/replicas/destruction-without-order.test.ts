@@ -9,28 +9,31 @@ const eventFiles = ({ fs }: MemoryDisk, below = '/events/') =>
   fs.paths.filter(path => path.startsWith(below) && path.endsWith('.events'))
 const groupOf = ({ cluster }: MemoryNode, name: string) => cluster.admin.metadata.find(name)!.group
 
-t.test('deleting a context spares another one that had its id before the journal was lost', async t => {
-  const nodes = nodesOf(t)
-  let [a] = (await nodes.form('a')) as [MemoryNode]
-  await checkpointed(a, ADMIN_GROUP)
-  await a.eventStore.checkpointer.stop()
-  await a.administration.createContext({ context: 'orders' })
-  await nodes.append('orders')
-  const { segments } = a.eventStore.get('orders').state
-  await segments.sync(segments.checkpointPosition())
-  const disk = nodes.crash('a')
-  for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
+t.test(
+  'deleting a context spares another context that had the same id before the journal was lost',
+  async t => {
+    const nodes = nodesOf(t)
+    let [a] = (await nodes.form('a')) as [MemoryNode]
+    await checkpointed(a, ADMIN_GROUP)
+    await a.eventStore.checkpointer.stop()
+    await a.administration.createContext({ context: 'orders' })
+    await nodes.append('orders')
+    const { segments } = a.eventStore.get('orders').state
+    await segments.sync(segments.checkpointPosition())
+    const disk = nodes.crash('a')
+    for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
 
-  a = await nodes.start('a', disk)
-  await a.administration.createContext({ context: 'scratch' })
-  await a.administration.deleteContext('scratch')
-  await checkpointed(a, ADMIN_GROUP)
-  t.equal(eventFiles(disk, '/events/orders/').length, 1, 'before the restart')
-  await nodes.restart('a')
-  t.equal(eventFiles(disk).filter(path => path.includes('orders')).length, 1, 'nobody has deleted orders')
-})
+    a = await nodes.start('a', disk)
+    await a.administration.createContext({ context: 'scratch' })
+    await a.administration.deleteContext('scratch')
+    await checkpointed(a, ADMIN_GROUP)
+    t.equal(eventFiles(disk, '/events/orders/').length, 1, 'before the restart')
+    await nodes.restart('a')
+    t.equal(eventFiles(disk).filter(path => path.includes('orders')).length, 1, 'after the restart')
+  }
+)
 
-t.test('files of another cluster that a deletion has spared are spared after a crash too', async t => {
+t.test('files from another cluster that a deletion has spared are still spared after a crash', async t => {
   const nodes = nodesOf(t)
   const [a, other] = [await nodes.start('a'), await nodes.start('other')]
   for (const [node, count] of [
@@ -50,8 +53,8 @@ t.test('files of another cluster that a deletion has spared are spared after a c
   await disk.fs.syncDirectory('/events/orders')
 
   const { eventStore, administration } = await nodes.start('a', disk)
-  t.ok(eventStore.corruptContexts.has('orders'), 'the wrong volume is noticed')
-  // The crash comes before the next checkpoint.
+  t.ok(eventStore.corruptContexts.has('orders'), 'the wrong volume is detected')
+  // Crash before the next checkpoint.
   await eventStore.checkpointer.stop()
   await eventStore.erasure.stop()
   await administration.deleteContext('orders')
@@ -60,27 +63,33 @@ t.test('files of another cluster that a deletion has spared are spared after a c
   t.equal(eventFiles(disk).length, 1, 'after the crash')
 })
 
-t.test('the order to preserve a member protects its quarantine entry from the deletion', async t => {
-  const tiered = await filled(t)
-  const disk = tiered.nodes.crash('b')
-  await tiered.admin.removeMember(CONTEXT, 'b', { preserveEventStore: true })
-  await tiered.admin.removeNode('b')
-  await until('b is unregistered', () => tiered.nodes.node('a').cluster.admin.metadata.nodes.length === 1)
-  await until('b has left _admin', () => tiered.nodes.node('a').cluster.membersOf(ADMIN_GROUP)?.length === 1)
-  const b = await tiered.nodes.start('b', disk)
-  await until('b keeps its files on that order', async () =>
-    (await b.cluster.quarantine.list()).some(({ keptBecause }) => /be preserved/.test(keptBecause))
-  )
-  await eventually(() => join(b, tiered.nodes.node('a'), []))
-  await until('b knows the context', () => b.cluster.admin.metadata.find(CONTEXT) !== undefined)
-  await tiered.admin.deleteContext(CONTEXT)
-  await until('b knows of the deletion', () => b.cluster.admin.metadata.find(CONTEXT) === undefined)
-  await b.cluster.admin.reconciled()
-  t.match(await b.cluster.quarantine.list(), [{ keptBecause: /be preserved/ }])
-  t.equal(eventFiles(disk).length, 3)
-})
+t.test(
+  "a request to preserve a member's store protects its quarantine entry when the context is deleted",
+  async t => {
+    const tiered = await filled(t)
+    const disk = tiered.nodes.crash('b')
+    await tiered.admin.removeMember(CONTEXT, 'b', { preserveEventStore: true })
+    await tiered.admin.removeNode('b')
+    await until('b is unregistered', () => tiered.nodes.node('a').cluster.admin.metadata.nodes.length === 1)
+    await until(
+      'b has left _admin',
+      () => tiered.nodes.node('a').cluster.membersOf(ADMIN_GROUP)?.length === 1
+    )
+    const b = await tiered.nodes.start('b', disk)
+    await until('b keeps its files as requested', async () =>
+      (await b.cluster.quarantine.list()).some(({ keptBecause }) => /be preserved/.test(keptBecause))
+    )
+    await eventually(() => join(b, tiered.nodes.node('a'), []))
+    await until('b knows the context', () => b.cluster.admin.metadata.find(CONTEXT) !== undefined)
+    await tiered.admin.deleteContext(CONTEXT)
+    await until('b knows of the deletion', () => b.cluster.admin.metadata.find(CONTEXT) === undefined)
+    await b.cluster.admin.reconciled()
+    t.match(await b.cluster.quarantine.list(), [{ keptBecause: /be preserved/ }])
+    t.equal(eventFiles(disk).length, 3)
+  }
+)
 
-t.test('removing a member frees its event volume when that is full', async t => {
+t.test('removing a member frees its event volume even if the volume is full', async t => {
   const tiered = await filled(t)
   const b = tiered.nodes.node('b')
   b.disk.fs.injectFault((operation, path) =>
@@ -88,12 +97,15 @@ t.test('removing a member frees its event volume when that is full', async t => 
   )
   await tiered.admin.removeMember(CONTEXT, 'b')
   const failing = () => b.cluster.reports.failingOn('b')
-  await until('b has tried', () => eventFiles(b.disk, '/events/orders/').length === 0 || failing().length > 0)
+  await until(
+    'b has attempted the removal',
+    () => eventFiles(b.disk, '/events/orders/').length === 0 || failing().length > 0
+  )
   t.strictSame(failing(), [])
   await until('the files are purged', () => b.disk.fs.paths.every(path => !path.startsWith('/events/')))
 })
 
-t.test('the status names unlabelled files in quarantine that may be those of a deleted context', async t => {
+t.test('the status names unlabelled files in quarantine that may belong to a deleted context', async t => {
   const tiered = await filled(t)
   const { nodes } = tiered
   const old = nodes.crash('b')
@@ -105,11 +117,11 @@ t.test('the status names unlabelled files in quarantine that may be those of a d
   await tiered.untilEvent(24, 'b')
   await tiered.admin.deleteContext(CONTEXT)
   const findings = () => tiered.admin.health().findings
-  await until('the status names them', () =>
+  await until('the status names the files', () =>
     findings().some(({ meaning }) => /entry orders\.unclaimed may still hold/.test(meaning))
   )
   await b.cluster.quarantine.purge('orders.unclaimed')
-  await until('all is well', () => findings().length === 0)
+  await until('the cluster is healthy', () => findings().length === 0)
   t.strictSame(eventFiles(disk), [])
 })
 

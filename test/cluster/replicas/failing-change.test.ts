@@ -7,7 +7,7 @@ import { checkpointed, nodesOf, until } from '../memory/memory-nodes.js'
 const findingsOf = ({ administration }: MemoryNode) => administration.health().findings
 
 t.test(
-  'a context that cannot be preserved is reported, and holds up neither others nor the journal',
+  'a context that cannot be preserved is reported, and blocks neither other contexts nor the journal',
   async t => {
     const nodes = nodesOf(t)
     const [a, b] = (await nodes.form('a', 'b')) as [MemoryNode, MemoryNode]
@@ -18,7 +18,7 @@ t.test(
     b.disk.fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('EACCES') : undefined))
     await a.administration.deleteContext('old', { preserveEventStore: true })
     for (const node of [a, b]) {
-      await until(`${node.name} reports it`, () =>
+      await until(`${node.name} reports the failure`, () =>
         findingsOf(node).some(({ kind }) => kind === 'changeFailing')
       )
       t.match(findingsOf(node), [{ nodes: ['b'], contexts: ['old'], meaning: /EACCES/ }])
@@ -28,7 +28,10 @@ t.test(
     await nodes.append('new')
     await until('b has the new context', () => b.eventStore.knownHead('new') === 1)
     await checkpointed(b, ADMIN_GROUP)
-    t.ok(b.journal.firstIndex(group) > b.journal.lastIndex(group), 'the journal keeps no entry for it')
+    t.ok(
+      b.journal.firstIndex(group) > b.journal.lastIndex(group),
+      'the journal keeps no entries of the deleted context'
+    )
 
     b.disk.fs.injectFault(undefined)
     await until('the retry has succeeded', () => findingsOf(a).length === 0)
@@ -36,7 +39,7 @@ t.test(
   }
 )
 
-t.test('nothing of a deleted context stays in the journal, even after a crash', async t => {
+t.test('no data of a deleted context remains in the journal, even after a crash', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await a.administration.createContext({ context: 'tenant' })
@@ -61,12 +64,15 @@ t.test('a context that was created on a full disk is preserved after a restart',
   const full = new StorageFullError('the disk is full')
   fs.injectFault((operation, path) => (operation === 'write' && path.includes('/old/') ? full : undefined))
   await a.administration.createContext({ context: 'old' })
-  await until('b has tried', () => b.eventStore.has('old') || findingsOf(b).length > 0)
+  await until(
+    'b has attempted to create the context',
+    () => b.eventStore.has('old') || findingsOf(b).length > 0
+  )
   fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('EACCES') : undefined))
   await nodes.append('old')
   await until('b has the event', () => b.eventStore.knownHead('old') === 1)
   await a.administration.deleteContext('old', { preserveEventStore: true })
-  await until('b has failed to preserve it', () =>
+  await until('b has failed to preserve the store', () =>
     findingsOf(b).some(({ meaning }) => /EACCES/.test(meaning))
   )
   await checkpointed(b, ADMIN_GROUP)

@@ -9,7 +9,7 @@ import { virtualTime } from '../memory/virtual-time.js'
 const BAD = 'tenant'
 const DIRECTORY = `/events/${BAD}/`
 const JOURNAL_FILE_BYTES = 1024 * 1024
-/** Longer than two attempts to reopen a replica. */
+/** Long enough for two attempts to reopen a replica. */
 const RETRIES_MS = 11_000
 
 const findingsOf = ({ administration }: MemoryNode) => administration.health().findings
@@ -24,7 +24,7 @@ function breakVolume({ disk }: MemoryNode, failing: string, files = /./): void {
   )
 }
 
-/** Clients of the context, who remember what was acknowledged. */
+/** A client of the failing context that records which events were acknowledged. */
 class Tenant {
   readonly acknowledged: Buffer[] = []
 
@@ -50,19 +50,19 @@ class Tenant {
   }
 
   async append(bytes = 10): Promise<void> {
-    await until('the context has a leader that works', () => !!this.leader && !hasFailed(this.leader))
+    await until('the context has a working leader', () => !!this.leader && !hasFailed(this.leader))
     const appended = event(this.nodes.randomId(), 0, 1000, 'x'.repeat(bytes))
     await this.leader!.eventStore.get(BAD).feature(aggregateFeature).append([appended])
     this.acknowledged.push(appended)
   }
 
-  /** Waits until all is well, and resolves with true if every node has exactly the acknowledged events. */
+  /** Waits until the cluster is healthy, and returns whether every node has exactly the acknowledged events. */
   async verify(): Promise<boolean> {
     const all = this.names.map(name => this.nodes.node(name))
     const count = this.acknowledged.length
     const isWell = (node: MemoryNode) =>
       findingsOf(node).length === 0 && node.eventStore.knownHead(BAD) >= count
-    await until('all is well', () => all.every(isWell))
+    await until('the cluster is healthy', () => all.every(isWell))
     for (const { eventStore } of all) {
       const cursor = eventStore.get(BAD).state.segments.cursor(0)
       for (const expected of this.acknowledged)
@@ -71,7 +71,9 @@ class Tenant {
     return all.every(({ eventStore }) => eventStore.knownHead(BAD) === count)
   }
 
-  /** Cuts the power once the journals have let go of the events, so that only the event files have them. */
+  /**
+   * Like `verify`, but first checkpoints and crashes all nodes, so that the events must come from the event files rather than the journals.
+   */
   async verifyFiles(): Promise<boolean> {
     for (const node of this.names.map(name => this.nodes.node(name))) await checkpointed(node, groupOf(node))
     const disks = this.names.map(name => this.nodes.crash(name))
@@ -81,46 +83,53 @@ class Tenant {
 }
 
 for (const failing of ['write', 'sync']) {
-  t.test(`a failed ${failing} stops one context of a single node, until the volume works again`, async t => {
-    const nodes = nodesOf(t)
-    const tenant = await Tenant.create(nodes, 'a')
-    const a = nodes.node('a')
-    const group = groupOf(a)
-    const checkpoint = a.eventStore.checkpointer.newest(group)!
-    breakVolume(a, failing)
-    await tenant.append()
-    await until('it is reported', () => findingsOf(a)[0]?.severity === 'broken')
-    t.equal(findingsOf(a).length, 1)
-    t.match(findingsOf(a)[0], {
-      kind: 'storageFailed',
-      contexts: [BAD],
-      nodes: ['a'],
-      meaning: new RegExp(`^Cannot ${failing} ${DIRECTORY}.*EIO`),
-      remedy: /^Repair or remount the volume on a/
-    })
-    t.throws(() => a.eventStore.get(BAD), { code: 'AXONIQ-9100', message: /EIO/ })
+  t.test(
+    `a failed ${failing} on a single node stops only that context, until the volume works again`,
+    async t => {
+      const nodes = nodesOf(t)
+      const tenant = await Tenant.create(nodes, 'a')
+      const a = nodes.node('a')
+      const group = groupOf(a)
+      const checkpoint = a.eventStore.checkpointer.newest(group)!
+      breakVolume(a, failing)
+      await tenant.append()
+      await until('the failure is reported', () => findingsOf(a)[0]?.severity === 'broken')
+      t.equal(findingsOf(a).length, 1)
+      t.match(findingsOf(a)[0], {
+        kind: 'storageFailed',
+        contexts: [BAD],
+        nodes: ['a'],
+        meaning: new RegExp(`^Cannot ${failing} ${DIRECTORY}.*EIO`),
+        remedy: /^Repair or remount the volume on a/
+      })
+      t.throws(() => a.eventStore.get(BAD), { code: 'AXONIQ-9100', message: /EIO/ })
 
-    const aggregates = a.eventStore.get('default').feature(aggregateFeature)
-    for (let n = 0; n < 150; n++) {
-      await aggregates.append([event(`order-${n}`, 0, 1000, 'x'.repeat(100_000))])
-      await a.eventStore.checkpointer.run()
+      const aggregates = a.eventStore.get('default').feature(aggregateFeature)
+      for (let n = 0; n < 150; n++) {
+        await aggregates.append([event(`order-${n}`, 0, 1000, 'x'.repeat(100_000))])
+        await a.eventStore.checkpointer.run()
+      }
+      await virtualTime.sleep(RETRIES_MS)
+      const { fileBytes = Number.NaN } = a.journal.stats
+      t.ok(fileBytes <= 6 * JOURNAL_FILE_BYTES, `the journal has ${fileBytes} bytes`)
+      t.equal(
+        a.eventStore.checkpointer.newest(group),
+        checkpoint,
+        "the context's checkpoint has not advanced"
+      )
+      t.equal(a.journal.firstIndex(group), checkpoint.position.index + 1, "the context's log is retained")
+      t.equal(a.eventStore.unavailable.failureCount, 1)
+
+      a.disk.fs.injectFault(undefined)
+      t.ok(await tenant.verify(), 'the replica resumes automatically')
+      await tenant.append()
+      t.ok(await tenant.verifyFiles())
+      t.strictSame(nodes.fatals, [])
     }
-    await virtualTime.sleep(RETRIES_MS)
-    const { fileBytes = Number.NaN } = a.journal.stats
-    t.ok(fileBytes <= 6 * JOURNAL_FILE_BYTES, `the journal has ${fileBytes} bytes`)
-    t.equal(a.eventStore.checkpointer.newest(group), checkpoint, 'its checkpoint has not moved')
-    t.equal(a.journal.firstIndex(group), checkpoint.position.index + 1, 'its log is kept')
-    t.equal(a.eventStore.unavailable.failureCount, 1)
-
-    a.disk.fs.injectFault(undefined)
-    t.ok(await tenant.verify(), 'it resumes by itself')
-    await tenant.append()
-    t.ok(await tenant.verifyFiles())
-    t.strictSame(nodes.fatals, [])
-  })
+  )
 
   for (const role of ['leader', 'follower']) {
-    t.test(`after a failed ${failing} on the ${role}, the other two go on`, async t => {
+    t.test(`after a failed ${failing} on the ${role}, the other two nodes keep working`, async t => {
       const nodes = nodesOf(t)
       const tenant = await Tenant.create(nodes, 'a', 'b', 'c')
       const all = ['a', 'b', 'c'].map(name => nodes.node(name))
@@ -128,7 +137,7 @@ for (const failing of ['write', 'sync']) {
       breakVolume(victim, failing)
       await tenant.append()
       await until('the replica has stopped', () => victim.consensus.status(groupOf(victim)) === undefined)
-      // More than a segment, and the others release their logs: the replica will need a state transfer.
+      // Write more than a segment. The other nodes release their logs, so the replica will need a state transfer.
       for (let n = 0; n < 10; n++) await tenant.append(10_000)
       await nodes.append('default')
       await virtualTime.sleep(RETRIES_MS)
@@ -140,7 +149,7 @@ for (const failing of ['write', 'sync']) {
       }
 
       victim.disk.fs.injectFault(undefined)
-      t.ok(await tenant.verify(), 'it catches up by itself')
+      t.ok(await tenant.verify(), 'the replica catches up automatically')
       t.ok(await tenant.verifyFiles())
       t.strictSame(nodes.fatals, [])
     })
@@ -164,7 +173,7 @@ for (const failing of ['write', 'sync']) {
   }
 }
 
-t.test('an fsync that fails once is not repeated: the events are written again', async t => {
+t.test('a failed fsync is never retried; the events are rewritten instead', async t => {
   const nodes = nodesOf(t)
   const tenant = await Tenant.create(nodes, 'a')
   const { disk } = nodes.node('a')
@@ -174,24 +183,27 @@ t.test('an fsync that fails once is not repeated: the events are written again',
     return new StorageIoError('EIO')
   })
   await tenant.append()
-  await until('it has failed', () => hasFailed(nodes.node('a')))
+  await until('the replica has failed', () => hasFailed(nodes.node('a')))
   t.ok(await tenant.verify())
   t.ok(await tenant.verifyFiles())
 })
 
-t.test('a replica is not served while only its event files fail, and a probe succeeds', async t => {
-  const nodes = nodesOf(t)
-  const tenant = await Tenant.create(nodes, 'a')
-  const a = nodes.node('a')
-  breakVolume(a, 'sync', /\.events$/)
-  await tenant.append()
-  await until('it has failed', () => hasFailed(a))
-  await virtualTime.sleep(RETRIES_MS)
-  t.strictSame([hasFailed(a), a.eventStore.unavailable.failureCount], [true, 1])
-  a.disk.fs.injectFault(undefined)
-  t.ok(await tenant.verify())
-  t.ok(await tenant.verifyFiles())
-})
+t.test(
+  'a replica stays closed while its event files fail, even if a probe of the volume succeeds',
+  async t => {
+    const nodes = nodesOf(t)
+    const tenant = await Tenant.create(nodes, 'a')
+    const a = nodes.node('a')
+    breakVolume(a, 'sync', /\.events$/)
+    await tenant.append()
+    await until('the replica has failed', () => hasFailed(a))
+    await virtualTime.sleep(RETRIES_MS)
+    t.strictSame([hasFailed(a), a.eventStore.unavailable.failureCount], [true, 1])
+    a.disk.fs.injectFault(undefined)
+    t.ok(await tenant.verify())
+    t.ok(await tenant.verifyFiles())
+  }
+)
 
 t.test('a node starts with a volume that still fails, and serves its other contexts', async t => {
   const nodes = nodesOf(t)
@@ -210,7 +222,7 @@ for (const [failing, files] of [
   ['sync', /incoming-/],
   ['rename', /incoming-/]
 ] as const) {
-  t.test(`a failed ${failing} of a received state stops only that replica`, async t => {
+  t.test(`a failed ${failing} during a state transfer stops only that replica`, async t => {
     const nodes = nodesOf(t)
     const tenant = await Tenant.create(nodes, 'a', 'b', 'c')
     const old = ['a', 'b', 'c'].map(name => nodes.node(name)).find(node => node !== tenant.leader)!
@@ -219,7 +231,7 @@ for (const [failing, files] of [
     await virtualTime.sleep(RETRIES_MS)
     breakVolume(old, failing, files)
     const victim = await nodes.start(old.name, old.disk)
-    await until('it has failed', () => hasFailed(victim))
+    await until('the replica has failed', () => hasFailed(victim))
     await tenant.append()
     victim.disk.fs.injectFault(undefined)
     t.ok(await tenant.verify())
@@ -228,7 +240,7 @@ for (const [failing, files] of [
   })
 }
 
-t.test('a replica whose files are lost is replaced by removing and adding its node', async t => {
+t.test('a replica whose files are lost can be replaced by removing and re-adding its node', async t => {
   const nodes = nodesOf(t)
   const tenant = await Tenant.create(nodes, 'a', 'b', 'c')
   const [a, c] = [nodes.node('a'), nodes.node('c')]
@@ -240,12 +252,12 @@ t.test('a replica whose files are lost is replaced by removing and adding its no
   await virtualTime.sleep(RETRIES_MS)
   t.match(findingsOf(a), [{ kind: 'storageFailed', meaning: /is missing or empty/ }])
   await a.administration.removeMember(BAD, 'c')
-  await until('c has given it up', () => nodes.isSettled && findingsOf(a).length === 0)
+  await until('c has discarded its replica', () => nodes.isSettled && findingsOf(a).length === 0)
   await a.administration.setMember(BAD, { node: 'c', role: 'PRIMARY' })
   t.ok(await tenant.verify())
 })
 
-t.test('a context that has failed can be deleted', async t => {
+t.test('a failed context can be deleted', async t => {
   const nodes = nodesOf(t)
   const tenant = await Tenant.create(nodes, 'a')
   const a = nodes.node('a')
@@ -253,11 +265,11 @@ t.test('a context that has failed can be deleted', async t => {
   await tenant.append()
   await until('the replica has stopped', () => a.consensus.status(groupOf(a)) === undefined)
   await a.administration.deleteContext(BAD)
-  await until('all is well', () => findingsOf(a).length === 0)
+  await until('the cluster is healthy', () => findingsOf(a).length === 0)
   t.notOk(a.disk.fs.paths.some(path => path.startsWith(DIRECTORY)))
 })
 
-t.test('a context that has failed is preserved without what its failed fsync has left', async t => {
+t.test('a failed context is preserved without trusting the data from its failed fsync', async t => {
   const nodes = nodesOf(t)
   const tenant = await Tenant.create(nodes, 'a')
   const a = nodes.node('a')
@@ -271,7 +283,7 @@ t.test('a context that has failed is preserved without what its failed fsync has
   t.ok(await tenant.verify())
 })
 
-t.test('an error of the journal still ends the process', async t => {
+t.test('an I/O error in the journal is still fatal to the process', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   a.disk.fs.injectFault((_, path) => (path.startsWith('/log/') ? new StorageIoError('EIO') : undefined))
@@ -284,23 +296,26 @@ t.test('an error of the journal still ends the process', async t => {
   t.match(nodes.fatals.join(), /EIO/)
 })
 
-t.test('the status names the cause for all contexts on a volume that fails, however many', async t => {
-  const nodes = nodesOf(t)
-  const [a] = (await nodes.form('a')) as [MemoryNode]
-  const names = Array.from({ length: 22 }, (_, n) => `${BAD}-${n}`).sort()
-  for (const context of names) await a.administration.createContext({ context })
-  await nodes.settled()
-  a.disk.fs.injectFault((operation, path) =>
-    operation === 'write' && path.startsWith('/events/') ? new StorageIoError('EIO') : undefined
-  )
-  for (const name of names)
-    await a.eventStore
-      .get(name)
-      .feature(aggregateFeature)
-      .append([event('order', 0)])
-  await virtualTime.sleep(RETRIES_MS)
-  t.strictSame(
-    findingsOf(a).map(({ kind, contexts }) => [kind, contexts.toSorted()]),
-    [['storageFailed', names]]
-  )
-})
+t.test(
+  'the status names the cause for every context on a failing volume, however many there are',
+  async t => {
+    const nodes = nodesOf(t)
+    const [a] = (await nodes.form('a')) as [MemoryNode]
+    const names = Array.from({ length: 22 }, (_, n) => `${BAD}-${n}`).sort()
+    for (const context of names) await a.administration.createContext({ context })
+    await nodes.settled()
+    a.disk.fs.injectFault((operation, path) =>
+      operation === 'write' && path.startsWith('/events/') ? new StorageIoError('EIO') : undefined
+    )
+    for (const name of names)
+      await a.eventStore
+        .get(name)
+        .feature(aggregateFeature)
+        .append([event('order', 0)])
+    await virtualTime.sleep(RETRIES_MS)
+    t.strictSame(
+      findingsOf(a).map(({ kind, contexts }) => [kind, contexts.toSorted()]),
+      [['storageFailed', names]]
+    )
+  }
+)

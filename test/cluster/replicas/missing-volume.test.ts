@@ -6,7 +6,7 @@ import { virtualTime } from '../memory/virtual-time.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
 const DIRECTORY = `/events/${CONTEXT}/`
-/** Longer than two attempts to carry out a change. */
+/** Long enough for two attempts to apply a change. */
 const RETRIES_MS = 11_000
 
 const filesOn = ({ fs }: MemoryDisk) => fs.paths.filter(path => path.startsWith(DIRECTORY))
@@ -23,7 +23,7 @@ function breakVolume({ fs }: MemoryDisk, failing: string): void {
   )
 }
 
-/** Returns the function that mounts the volume again, which hides what was written to the mount point. */
+/** Simulates unmounting the context's volume. Returns a function that remounts it, which hides anything written to the mount point. */
 function unmount(disk: MemoryDisk): () => void {
   const files = filesOn(disk).map(path => [path, disk.fs.contentOf(path)] as const)
   const clear = () => {
@@ -37,7 +37,7 @@ function unmount(disk: MemoryDisk): () => void {
   }
 }
 
-/** Three events are on the volume, and one is only in the journal. */
+/** Requests that a context be preserved while its volume is unmounted. Three events are on the volume, and one is only in the journal. */
 async function preservedWhileUnmounted(t: Test) {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const a = tiered.nodes.node('a')
@@ -64,7 +64,7 @@ t.test('a store is not preserved on the bare mount point of its volume', async t
   t.strictSame(await tiered.read('a'), range(0, 4))
 })
 
-t.test('if that volume is lost, an operator can have the rest preserved', async t => {
+t.test('if the volume is lost for good, an operator can have the remaining data preserved', async t => {
   const { tiered, disk } = await preservedWhileUnmounted(t)
   disk.fs.put(`${DIRECTORY}replica.json`, Buffer.alloc(0))
   await virtualTime.sleep(RETRIES_MS)
@@ -99,7 +99,7 @@ t.test('a superseded replica keeps its journal until its volume is back', async 
 
 for (const isLost of [false, true])
   t.test(
-    `a SECONDARY without its journal waits for a volume that is ${isLost ? 'lost' : 'late'}`,
+    `a SECONDARY without its journal waits for a volume that is ${isLost ? 'lost' : 'mounted late'}`,
     async t => {
       const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
       await tiered.fill(25)
@@ -123,25 +123,28 @@ for (const isLost of [false, true])
     }
   )
 
-t.test('a node starts although the volume of a deleted context fails, and erases it later', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
-  const old = tiered.nodes.node('a')
-  await tiered.fill(3)
-  breakVolume(old.disk, 'remove')
-  await t.rejects(tiered.admin.deleteContext(CONTEXT), /keeps retrying/)
-  await checkpointed(old, 0)
-  tiered.nodes.crash('a')
-  breakVolume(old.disk, 'open')
-  await tiered.nodes.start('a', old.disk)
-  await virtualTime.sleep(RETRIES_MS)
-  t.match(tiered.admin.health().findings, [{ kind: 'changeFailing', contexts: [CONTEXT], meaning: /EIO/ }])
-  old.disk.fs.injectFault(undefined)
-  await virtualTime.sleep(RETRIES_MS)
-  t.strictSame(filesOn(old.disk), [])
-  t.strictSame(tiered.admin.health().findings, [])
-})
+t.test(
+  'a node starts even if the volume of a deleted context fails, and erases the context later',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+    const old = tiered.nodes.node('a')
+    await tiered.fill(3)
+    breakVolume(old.disk, 'remove')
+    await t.rejects(tiered.admin.deleteContext(CONTEXT), /keeps retrying/)
+    await checkpointed(old, 0)
+    tiered.nodes.crash('a')
+    breakVolume(old.disk, 'open')
+    await tiered.nodes.start('a', old.disk)
+    await virtualTime.sleep(RETRIES_MS)
+    t.match(tiered.admin.health().findings, [{ kind: 'changeFailing', contexts: [CONTEXT], meaning: /EIO/ }])
+    old.disk.fs.injectFault(undefined)
+    await virtualTime.sleep(RETRIES_MS)
+    t.strictSame(filesOn(old.disk), [])
+    t.strictSame(tiered.admin.health().findings, [])
+  }
+)
 
-/** A single node whose replica has stopped at its last event, and whose volume is unmounted. */
+/** Sets up a single node whose replica has stopped at its last event, and whose volume is unmounted. */
 async function failedAndUnmounted(t: Test, checkpointedEvents: number) {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const a = tiered.nodes.node('a')
@@ -153,7 +156,7 @@ async function failedAndUnmounted(t: Test, checkpointedEvents: number) {
   return { tiered, a, mount: unmount(a.disk) }
 }
 
-t.test('the deletion of a context reaches a volume that is mounted later, without a restart', async t => {
+t.test('a deleted context is erased from a volume that is mounted later, without a restart', async t => {
   const { tiered, a, mount } = await failedAndUnmounted(t, 3)
   await tiered.admin.deleteContext(CONTEXT)
   await virtualTime.sleep(RETRIES_MS)

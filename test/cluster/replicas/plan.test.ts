@@ -35,10 +35,10 @@ type Case = [
 ]
 
 const CASES: Case[] = [
-  ['a desired replica that runs', {}, {}, 'keep'],
+  ['a desired replica that is running', {}, {}, 'keep'],
   ['a desired replica that is missing', {}, undefined, 'create'],
   ['a missing replica of a node that the metadata does not know', { node: 'unknown' }, undefined, 'keep'],
-  ['a missing replica whose id was given up', { isMemberFenced: true }, undefined, 'keep'],
+  ['a missing replica whose member id is fenced', { isMemberFenced: true }, undefined, 'keep'],
   ['a replica on disk', {}, { state: 'closed' }, 'open'],
   ['a replica that has failed', {}, { hasFailed: true }, 'close'],
   ['a failed replica that is closed', {}, { state: 'closed', hasFailed: true }, 'open'],
@@ -54,17 +54,17 @@ const CASES: Case[] = [
     { state: 'closed', hasFailed: true },
     'quarantine removed'
   ],
-  ['a replica on disk that is to leave', UNWANTED, { state: 'closed' }, 'open'],
+  ['a replica on disk that is being removed', UNWANTED, { state: 'closed' }, 'open'],
   [
-    'a replica of a context that the metadata has not reached',
+    'a replica of a context that the metadata does not have yet',
     { context: 'unknown', member: undefined },
     { state: 'closed' },
     'keep'
   ],
-  ['a member that the metadata has not reached', UNWANTED, { isMemberKnown: false }, 'keep'],
+  ['a member that the metadata does not have yet', UNWANTED, { isMemberKnown: false }, 'keep'],
   ['a replica without a known id', {}, { member: undefined }, 'keep'],
   ['a deleted context', DELETED, {}, 'erase'],
-  ['files of a deleted context on a volume that came late', DELETED, { state: 'files' }, 'erase'],
+  ['files of a deleted context on a volume that was mounted late', DELETED, { state: 'files' }, 'erase'],
   [
     'a deleted context whose volume is missing',
     DELETED,
@@ -86,10 +86,10 @@ const CASES: Case[] = [
     'quarantine superseded'
   ],
   ['a removed member', UNWANTED, {}, 'quarantine removed'],
-  ['a removed member that is to keep its store', { ...UNWANTED, isPreserved: true }, {}, 'preserve'],
+  ['a removed member whose store must be preserved', { ...UNWANTED, isPreserved: true }, {}, 'preserve'],
   ['a member that the group may still have', { ...UNWANTED, isSettled: false }, {}, 'inquire'],
   [
-    'a member that the group says it has removed',
+    'a member that the group reports as removed',
     { ...UNWANTED, isSettled: false },
     { isRemovedByGroup: true },
     'quarantine removed'
@@ -101,7 +101,7 @@ const CASES: Case[] = [
   ['a replica of an unregistered node', { node: 'removed' }, { state: 'closed' }, 'quarantine unregistered'],
   ['files without a state that are not desired', UNWANTED, { state: 'files' }, 'quarantine unclaimed'],
   ['files without a state that are desired', {}, { state: 'files' }, 'create'],
-  ['a replica that peers call superseded', UNWANTED, { state: 'closed', fenced: 'reported' }, 'keep'],
+  ['a replica that peers report as superseded', UNWANTED, { state: 'closed', fenced: 'reported' }, 'keep'],
   ['a superseded replica', UNWANTED, { state: 'closed', fenced: 'committed' }, 'quarantine superseded'],
   [
     'an orphan while the node waits for its new id',
@@ -135,7 +135,7 @@ const CASES: Case[] = [
   ]
 ]
 
-t.test('each situation has its step', async t => {
+t.test('plans the expected action for each situation', async t => {
   for (const [name, desired, local, expected] of CASES) {
     const action = planReplica({ ...WANTED, ...desired }, local && { ...OPEN, ...local })
     t.equal(Object.values(action).join(' '), expected, name)
@@ -143,7 +143,7 @@ t.test('each situation has its step', async t => {
 })
 
 t.test(
-  'whatever the facts are, only the deletion of a context erases, and no used id is created again',
+  'for any combination of facts, only deleting a context erases data, and a used id is never recreated',
   async t => {
     const both = [true, false]
     const desireds = combinations<DesiredReplica>({
@@ -178,14 +178,15 @@ t.test(
           local.member === 5
         const isRemoval = ['erase', 'preserve', 'quarantine', 'discardState'].includes(kind)
         if (kind === 'erase' && (desired.context !== 'deleted' || desired.isPreserved))
-          violations.add('erased without an order')
-        if (kind === 'create' && local.state !== 'files') violations.add('created over a state')
+          violations.add('erased a context that was not deleted')
+        if (kind === 'create' && local.state !== 'files')
+          violations.add('created a replica over an existing state')
         if (kind === 'open' && (local.state !== 'closed' || local.fenced))
           violations.add('opened an orphaned or fenced replica')
         if (isRemoval && staysMember && local.state !== 'files' && !local.fenced)
           violations.add('removed a desired member')
         if (kind !== 'keep' && desired.context === 'unknown' && desired.node !== 'removed')
-          violations.add('acted on ignorance')
+          violations.add('acted on an unknown context')
       }
     }
     t.strictSame([...violations], [])

@@ -13,18 +13,23 @@ const FIRST_FILE = `/events/${CONTEXT}/00000000000000000000.events`
 const eventFiles = ({ fs }: MemoryDisk) => fs.paths.filter(path => path.endsWith('.events'))
 const listOn = (tiered: TieredNodes, name: string) => tiered.nodes.node(name).cluster.quarantine.list()
 
-t.test('the files of a removed member are purged once the others have read the same events', async t => {
-  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
-  const { disk } = tiered.nodes.node('c')
-  tiered.nodes.crash('b')
-  await tiered.admin.removeMember(CONTEXT, 'c')
-  await untilKept(tiered, 'c', /too few members.*b: /)
-  t.match(await listOn(tiered, 'c'), [{ context: CONTEXT, reason: 'removed', firstToken: 0, lastToken: 24 }])
-  await tiered.nodes.start('b', tiered.nodes.node('b').disk)
-  await until('c has no files left', () => disk.fs.paths.every(path => !path.startsWith('/events/')))
-})
+t.test(
+  'the files of a removed member are purged once the other members have verified the same events',
+  async t => {
+    const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
+    const { disk } = tiered.nodes.node('c')
+    tiered.nodes.crash('b')
+    await tiered.admin.removeMember(CONTEXT, 'c')
+    await untilKept(tiered, 'c', /too few members.*b: /)
+    t.match(await listOn(tiered, 'c'), [
+      { context: CONTEXT, reason: 'removed', firstToken: 0, lastToken: 24 }
+    ])
+    await tiered.nodes.start('b', tiered.nodes.node('b').disk)
+    await until('c has no files left', () => disk.fs.paths.every(path => !path.startsWith('/events/')))
+  }
+)
 
-t.test('the last intact copy stays, and can be restored with its snapshots', async t => {
+t.test('the last intact copy is kept, and can be restored with its snapshots', async t => {
   const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
   const a = tiered.nodes.node('a')
   await tiered.store('b').feature(snapshotFeature).append(event('long', 20))
@@ -49,7 +54,7 @@ t.test('the last intact copy stays, and can be restored with its snapshots', asy
   })
   t.strictSame(await listOn(tiered, 'a'), [])
   await tiered.admin.createContext({ context: 'again' })
-  await until('the events are back', () => a.eventStore.knownHead('again') === 25)
+  await until('the events are restored', () => a.eventStore.knownHead('again') === 25)
   const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: true }
   let count = 0
   for await (const events of a.eventStore.get('again').feature(aggregateFeature).events(request))
@@ -57,26 +62,23 @@ t.test('the last intact copy stays, and can be restored with its snapshots', asy
   t.equal(count, 5, 'the snapshot and the four events after it')
 })
 
-t.test(
-  'on a full disk the event files go to quarantine without their state, and can be restored',
-  async t => {
-    const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
-    const a = tiered.nodes.node('a')
-    a.disk.fs.injectFault((operation, path) =>
-      operation === 'write' && path.includes('/preserved/') ? new StorageFullError('full') : undefined
-    )
-    corrupt(tiered.nodes.node('b').disk)
-    await tiered.admin.removeMember(CONTEXT, 'a')
-    const { id } = await untilKept(tiered, 'a', /too few/)
-    a.disk.fs.injectFault(undefined)
-    t.match(await a.cluster.quarantine.restore(id, 'again'), { events: 25, hasState: false })
-    await tiered.admin.createContext({ context: 'again' })
-    await until('the events are back', () => a.eventStore.knownHead('again') === 25)
-    t.equal(await tiered.nodes.append('again'), 25)
-  }
-)
+t.test('on a full disk, the event files are quarantined without their state and can be restored', async t => {
+  const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
+  const a = tiered.nodes.node('a')
+  a.disk.fs.injectFault((operation, path) =>
+    operation === 'write' && path.includes('/preserved/') ? new StorageFullError('full') : undefined
+  )
+  corrupt(tiered.nodes.node('b').disk)
+  await tiered.admin.removeMember(CONTEXT, 'a')
+  const { id } = await untilKept(tiered, 'a', /too few/)
+  a.disk.fs.injectFault(undefined)
+  t.match(await a.cluster.quarantine.restore(id, 'again'), { events: 25, hasState: false })
+  await tiered.admin.createContext({ context: 'again' })
+  await until('the events are restored', () => a.eventStore.knownHead('again') === 25)
+  t.equal(await tiered.nodes.append('again'), 25)
+})
 
-t.test('deleting the context erases its quarantine entries, also on an unregistered node', async t => {
+t.test('deleting the context erases its quarantine entries, even on an unregistered node', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
   corrupt(tiered.nodes.node('a').disk)
   await tiered.admin.removeMember(CONTEXT, 'b')
@@ -87,7 +89,7 @@ t.test('deleting the context erases its quarantine entries, also on an unregiste
     await until(`${name} has no events`, () => eventFiles(tiered.nodes.node(name).disk).length === 0)
 })
 
-t.test('deleting the context erases an entry that a failed removal has left unfinished', async t => {
+t.test('deleting the context erases an entry that a failed removal left incomplete', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   const { fs } = tiered.nodes.node('b').disk
   fs.injectFault((operation, path) =>
@@ -99,7 +101,7 @@ t.test('deleting the context erases an entry that a failed removal has left unfi
   await until('b has no files left', () => fs.paths.every(path => !path.startsWith('/events/')))
 })
 
-t.test('an operator can purge an entry that nobody attests', async t => {
+t.test('an operator can purge an entry that no member attests', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   corrupt(tiered.nodes.node('a').disk)
   await tiered.admin.removeMember(CONTEXT, 'b')
@@ -108,7 +110,7 @@ t.test('an operator can purge an entry that nobody attests', async t => {
   t.strictSame(eventFiles(tiered.nodes.node('b').disk), [])
 })
 
-t.test('the order to preserve a member outlives the deletion of its context', async t => {
+t.test("a request to preserve a member's store outlives the deletion of its context", async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   const disk = tiered.nodes.crash('b')
   await tiered.admin.removeMember(CONTEXT, 'b', KEEP)
@@ -131,11 +133,14 @@ t.test('a SECONDARY that has kept only its event files serves the old events aga
   await until('b is a member again', () => tiered.has('b') && tiered.store('b').lastToken() === 24)
   await tiered.untilFiles({ b: 'EEE' })
   t.strictSame(await tiered.read('a'), range(0, 25))
-  await until('what is left is purged', async () => (await listOn(tiered, 'b')).length === 0)
+  await until(
+    'the remaining quarantine entry is purged',
+    async () => (await listOn(tiered, 'b')).length === 0
+  )
 })
 
 t.test(
-  'a replica whose volume is missing stays closed, and its deletion reaches the volume later',
+  'a replica whose volume is missing stays closed, and its files are erased once the volume returns',
   async t => {
     const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
     await checkpointed(tiered.nodes.node('b'), tiered.group)
@@ -154,7 +159,7 @@ t.test(
   }
 )
 
-t.test('no power cut during a removal loses a file', async t => {
+t.test('a power loss at any step of a removal loses no files', async t => {
   for (let operations = 1, isDone = false; !isDone; operations += 2) {
     const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
     const { disk, eventStore } = tiered.nodes.node('b')
@@ -176,12 +181,12 @@ t.test('no power cut during a removal loses a file', async t => {
     await until('the files are in quarantine', async () =>
       (await listOn(tiered, 'b')).some(({ firstToken, lastToken }) => firstToken === 0 && lastToken === 24)
     )
-    t.equal(eventFiles(disk).length, 3, `cut after ${operations} operations`)
+    t.equal(eventFiles(disk).length, 3, `power loss after ${operations} operations`)
     await tiered.nodes.remove()
   }
 })
 
-t.test('the quarantine can be listed while entries come and go', async t => {
+t.test('the quarantine can be listed while entries are being added and removed', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const entry = '/events/_quarantine/orders.member-4'
   const file = `${entry}/00000000000000000000.events`
@@ -202,9 +207,13 @@ t.test('the quarantine can be listed while entries come and go', async t => {
   t.match(
     listed,
     { context: 'orders', isComplete: false },
-    'a note that is written right after the attempt to open it'
+    'a note that is written right after the attempt to open it is tolerated'
   )
-  t.equal(await quarantine.sizeInBytes(listed!), 0, 'a file that is purged right after it was listed')
+  t.equal(
+    await quarantine.sizeInBytes(listed!),
+    0,
+    'a file that is purged right after being listed counts as empty'
+  )
 })
 
 async function filled(

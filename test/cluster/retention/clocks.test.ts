@@ -3,7 +3,7 @@ import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js
 import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, DAY_MS, DELETING, HOUR_MS, TieredNodes } from './tiered-nodes.js'
 
-/** Lets time pass, and waits until node `a` has acted on it. */
+/** Advances the clocks, and waits until retention on node `a` has acted on the new time. */
 async function pass(tiered: TieredNodes, ms: number): Promise<void> {
   tiered.nodes.clocks.pass(ms)
   await tiered.untilRounds(2)
@@ -19,7 +19,7 @@ for (const wrong of ['a', 'p'])
     t.test(`three nodes delete on time while the clock of ${wrong} is off by ${days} days`, async t => {
       const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP', other: '' })
       const { aheadMs } = tiered.nodes.clocks
-      // Events are written by a clock that is behind, and expire by one that is ahead.
+      // Test the risky directions: a slow clock while events are written, and a fast clock while they may expire.
       if (days < 0) aheadMs.set(wrong, days * DAY_MS)
       await tiered.fill(15)
       await tiered.admin.updateContext(CONTEXT, DELETING)
@@ -32,7 +32,7 @@ for (const wrong of ['a', 'p'])
     })
 
 for (const days of [365, -365])
-  t.test(`two nodes suspend deletion while one clock is off by ${days} days, and say so`, async t => {
+  t.test(`two nodes suspend deletion and report it while one clock is off by ${days} days`, async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' })
     const { aheadMs } = tiered.nodes.clocks
     await tiered.fill(5)
@@ -44,7 +44,7 @@ for (const days of [365, -365])
     const reason = new RegExp(
       `In orders, no majority.*seen from a, p is 365 days ${days > 0 ? 'behind' : 'ahead'}`
     )
-    await until('the status of both nodes says why', () =>
+    await until('both nodes report the reason', () =>
       ['a', 'p'].every(node => reason.test(suspension(tiered, node)))
     )
     t.match(tiered.logged('deletion by age is suspended')[0], { context: CONTEXT, reason: /no majority/ })
@@ -54,10 +54,14 @@ for (const days of [365, -365])
     await until('the status is healthy', () => tiered.admin.health().severity === 'works')
     t.ok(tiered.logged('deletion by age has resumed').length > 0)
     await pass(tiered, 21 * DAY_MS)
-    t.equal(tiered.store('a').firstToken(), 5, 'the events of the wrong clock are not old yet')
+    t.equal(
+      tiered.store('a').firstToken(),
+      5,
+      'the events written under the wrong clock have not expired yet'
+    )
   })
 
-t.test('a lone node deletes nothing because of a clock that is wrong for less than an hour', async t => {
+t.test('a single node deletes nothing because of a clock that is wrong for less than an hour', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { aheadMs } = tiered.nodes.clocks
   aheadMs.set('a', -365 * DAY_MS)
@@ -69,14 +73,14 @@ t.test('a lone node deletes nothing because of a clock that is wrong for less th
   await tiered.untilMarked(15)
   aheadMs.set('a', 365 * DAY_MS)
   await pass(tiered, HOUR_MS / 2)
-  await until('the status says why', () => /the clock has jumped/.test(suspension(tiered)))
+  await until('the status reports the reason', () => /the clock has jumped/.test(suspension(tiered)))
   await tiered.restart('a')
   await tiered.untilRounds(2)
   await pass(tiered, HOUR_MS / 2)
   t.equal(tiered.store('a').firstToken(), 0)
 })
 
-t.test('a shorter retention time can be taken back for an hour', async t => {
+t.test('a shortened retention time can be reverted for an hour', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(5)
   await tiered.admin.updateContext(CONTEXT, DELETING)
@@ -91,7 +95,7 @@ t.test('a shorter retention time can be taken back for an hour', async t => {
 })
 
 t.test(
-  'a time without a unit is refused, and a stored one suspends deletion when the SECONDARY leaves',
+  'a retention time without a unit is rejected, and a stored one suspends deletion when the SECONDARY leaves',
   async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
     const { admin } = tiered
@@ -103,14 +107,14 @@ t.test(
     await admin.updateContext(CONTEXT, DELETING)
     await t.rejects(admin.updateContext(CONTEXT, { [RETENTION_TIME]: '90' }), refusal)
     await tiered.fill(15)
-    // As an earlier release has stored it.
+    // Store the value as an earlier release would have, without validation.
     await tiered.nodes
       .node('a')
       .cluster.changes.send({ kind: 'updateContext', name: CONTEXT, metaData: bare })
     await tiered.untilFiles({ a: '-E' })
     await tiered.untilMarked(10)
     await admin.removeMember(CONTEXT, 's')
-    await until('the status says why', () => /with a unit, not "90"/.test(suspension(tiered)))
+    await until('the status reports the reason', () => /with a unit, not "90"/.test(suspension(tiered)))
     await tiered.untilFiles({ a: 'EE', s: '' })
     await admin.updateContext(CONTEXT, { [RETENTION_TIME]: '90ms' })
     await tiered.untilFiles({ a: '' })

@@ -14,7 +14,7 @@ import {
   TieredNodes
 } from './tiered-nodes.js'
 
-t.test('deleted events leave all members, and sequence numbers still count them', async t => {
+t.test('deleted events are removed from all members, but still count towards sequence numbers', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP', b: '' })
   await tiered.fill(15)
   await tiered.untilFiles({ p: 'EE' })
@@ -44,7 +44,7 @@ t.test('deleted events leave all members, and sequence numbers still count them'
   }
 })
 
-t.test('nothing is deleted before all members know how, and a backup keeps its files', async t => {
+t.test('nothing is deleted until all members support it, and files pinned by a backup are kept', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { eventStore } = tiered.nodes.node('a')
   const store = tiered.store('a')
@@ -67,7 +67,7 @@ t.test('nothing is deleted before all members know how, and a backup keeps its f
 })
 
 t.test(
-  'a deleted event breaks conditions and fails reads on every member, whether its file is still there or not',
+  'a deleted event violates conditions and fails reads on every member, whether or not its file still exists',
   async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' }, { dcb: true })
     await tiered.fill(35)
@@ -94,24 +94,27 @@ t.test(
   }
 )
 
-t.test('after a conversion to DCB, an aggregate whose events are all deleted goes on counting', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
-  const aggregates = tiered.store('a').feature(aggregateFeature)
-  await tiered.fill(10)
-  await aggregates.append([event('other', 0, 0, 'x'.repeat(10_000))])
-  await tiered.admin.convertContext(CONTEXT)
-  await tiered.deleteFullSegments()
-  await until(
-    'the events are deleted',
-    () => tiered.store('a').feature(dcbFeature).isActive && tiered.store('a').firstToken() === 10
-  )
-  t.equal(await aggregates.highestSequence('long'), 9)
-  await t.rejects(aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })
-  await t.resolves(aggregates.append([event('long', 10)]))
-})
+t.test(
+  'after a conversion to DCB, an aggregate whose events are all deleted keeps its sequence number',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+    const aggregates = tiered.store('a').feature(aggregateFeature)
+    await tiered.fill(10)
+    await aggregates.append([event('other', 0, 0, 'x'.repeat(10_000))])
+    await tiered.admin.convertContext(CONTEXT)
+    await tiered.deleteFullSegments()
+    await until(
+      'the events are deleted',
+      () => tiered.store('a').feature(dcbFeature).isActive && tiered.store('a').firstToken() === 10
+    )
+    t.equal(await aggregates.highestSequence('long'), 9)
+    await t.rejects(aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })
+    await t.resolves(aggregates.append([event('long', 10)]))
+  }
+)
 
 t.test(
-  'a context whose events are all deleted restarts, gains a member, and returns from a preserved store',
+  'a context whose events are all deleted can restart, gain a member, and be restored from a preserved store',
   async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP', b: '' }, { dcb: true })
     await tiered.fill(3)
@@ -124,11 +127,11 @@ t.test(
       await tiered.nodes.settled()
       for (const name of ['a', 'p', 'b']) {
         await until(
-          `${name} has the deletion`,
+          `${name} has applied the deletion`,
           () => tiered.has(name) && tiered.store(name).firstToken() === 3
         )
         t.equal(tiered.store(name).lastToken(), 2)
-        await until(`${name} refuses the read`, () =>
+        await until(`${name} rejects the read`, () =>
           source(tiered.store(name), { from: 0, criteria: [{ tags: ['n=1'] }] }).then(
             () => false,
             ({ code }) => code === 'AXONIQ-9000'

@@ -4,9 +4,9 @@ import { EventClient } from '../../support/event-client.js'
 import { mountSmallDisk, unmount } from '../../support/small-disk.js'
 
 const disk = mountSmallDisk(72)
-const skip = disk === undefined ? 'not run: mounting a small disk needs root' : false
+const skip = disk === undefined ? 'mounting a small disk requires root' : false
 
-t.test('a SECONDARY that is added relieves a full disk', { skip, timeout: 300_000 }, async t => {
+t.test('adding a SECONDARY frees space on a full disk', { skip, timeout: 300_000 }, async t => {
   const nodes = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '2MB' })
   t.teardown(() => nodes.remove().finally(() => unmount(disk!)))
   const properties = {
@@ -22,10 +22,10 @@ t.test('a SECONDARY that is added relieves a full disk', { skip, timeout: 300_00
   const run = async (node: string, command: string) =>
     t.match(await nodes.run(node, ...command.split(' ')), { exitCode: 0 }, command)
   await run('small', 'update-context -c default -prop event.retention-time=1ms')
-  // With pauses, so that the node notices the lack of space before the last byte is taken.
+  // Pause between appends, so that the node notices the low disk space before the disk is completely full.
   let stored = 0
   await until(
-    'the disk is full, because the time alone deletes nothing',
+    'the disk is full, because a retention time alone deletes nothing',
     () =>
       client.append(`filler-${stored}`, 0, 10, 50_000).then(
         () => {
@@ -54,5 +54,5 @@ t.test('a SECONDARY that is added relieves a full disk', { skip, timeout: 300_00
     .every(
       ({ aggregate, sequence }, i) => aggregate === `filler-${Math.floor(i / 10)}` && sequence === i % 10
     )
-  t.ok(isInOrder && events.at(-1)!.aggregate === 'again', 'every event is there, once and in order')
+  t.ok(isInOrder && events.at(-1)!.aggregate === 'again', 'every event is present exactly once and in order')
 })

@@ -7,7 +7,7 @@ import { checkpointed, until } from '../memory/memory-nodes.js'
 import { virtualTime } from '../memory/virtual-time.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './tiered-nodes.js'
 
-/** Starts a node without its data, as `autocluster` does. Resolves with the reason why it waits, or with undefined once it has joined. */
+/** Starts a node without its data and runs `autocluster` on it. Returns the reason why it is waiting, or undefined once it has joined. */
 async function startEmpty({ nodes }: TieredNodes, name: string): Promise<string | undefined> {
   const { administration } = await nodes.start(name)
   const outcomes: (string | undefined)[] = []
@@ -22,30 +22,33 @@ async function startEmpty({ nodes }: TieredNodes, name: string): Promise<string 
     log: silentLogger,
     onWaiting: reason => void outcomes.push(reason)
   })
-  await until(`${name} has an answer`, () => outcomes.length > 0)
+  await until(`${name} has joined or is waiting`, () => outcomes.length > 0)
   return outcomes[0]
 }
 
-t.test('a SECONDARY without its volumes does not join by itself, and goes on once they are back', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
-  const { nodes } = tiered
-  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
-  nodes.crash('p')
-  t.equal(await startEmpty(tiered, 'p'), undefined, 'a node in another role does')
-  const volumes = nodes.crash('s')
-  t.match(await startEmpty(tiered, 's'), /s is a SECONDARY of orders.*mount it.*register-node/)
-  await tiered.fill(35)
-  await until('the status says what to do', () =>
-    tiered.admin
-      .health()
-      .findings.some(({ remedy }) => /volume of s is not mounted.*register-node/.test(remedy))
-  )
-  t.equal(tiered.files('a'), 'EEEE')
-  nodes.crash('s')
-  await nodes.start('s', volumes)
-  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
-  t.same(await tiered.read('a'), range(0, 35))
-})
+t.test(
+  'a SECONDARY without its volumes does not rejoin automatically, and resumes once they are back',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
+    const { nodes } = tiered
+    await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+    nodes.crash('p')
+    t.equal(await startEmpty(tiered, 'p'), undefined, 'a node in another role does rejoin')
+    const volumes = nodes.crash('s')
+    t.match(await startEmpty(tiered, 's'), /s is a SECONDARY of orders.*mount it.*register-node/)
+    await tiered.fill(35)
+    await until('the status gives the remedy', () =>
+      tiered.admin
+        .health()
+        .findings.some(({ remedy }) => /volume of s is not mounted.*register-node/.test(remedy))
+    )
+    t.equal(tiered.files('a'), 'EEEE')
+    nodes.crash('s')
+    await nodes.start('s', volumes)
+    await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+    t.same(await tiered.read('a'), range(0, 35))
+  }
+)
 
 t.test('nothing is offloaded to a node that lacks the directory of another context', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })

@@ -14,7 +14,7 @@ const PRIMARIES = ['node-1', 'node-2', 'node-3']
 const WAIT_MS = 120_000
 
 t.test(
-  'retention works as the manual says, under load and while the SECONDARY dies',
+  'retention works as documented, under load and across a crash of the SECONDARY',
   { timeout: 600_000 },
   async t => {
     const root = t.testdir({ whole: {}, cut: {} })
@@ -29,7 +29,7 @@ t.test(
     })
     t.teardown(() => nodes.remove())
     const first = `localhost:${(await nodes.ports('node-1')).internal}`
-    // One node in _admin, so that no command meets an election.
+    // Only one node is in _admin, so that no command is interrupted by an election.
     const start = (name: string, contexts: string) =>
       nodes.start(name, {
         properties: {
@@ -86,34 +86,38 @@ t.test(
     t.teardown(() => clients.stop())
     await manual.runNext()
     await manual.runNext()
-    await until('the primaries drop segments', () => PRIMARIES.every(name => stubs(name) >= 3), WAIT_MS)
+    await until(
+      'the primaries have offloaded segments',
+      () => PRIMARIES.every(name => stubs(name) >= 3),
+      WAIT_MS
+    )
     t.equal(stubs('node-4'), 0)
 
     await nodes.kill('node-4')
     const trackers = Promise.all(PRIMARIES.map(name => stream(name, 300)))
-    await until('health names the SECONDARY', async () =>
+    await until('the health report names the SECONDARY', async () =>
       /WARN.*node-4/.test(await get('node-1', '/actuator/health/retention'))
     )
-    await until('reads wait', async () =>
+    await until('reads are waiting', async () =>
       /"value":[1-9]/.test(await get('node-1', '/actuator/metrics/myelin.retention.read.active'))
     )
     const [sinceMs, stubsBefore] = [performance.now(), stubs('node-1')]
-    await until('appends go on', () => clients.lastOkMs > sinceMs)
+    await until('appends continue', () => clients.lastOkMs > sinceMs)
     await nodes.start('node-4')
     for (const events of await trackers) {
-      t.equal(events.length, 300, 'a tracker at the oldest events only waits')
+      t.equal(events.length, 300, 'a stream of the oldest events waits rather than failing')
       history.streamed({ from: 0, values: events.map(({ value }) => value) })
     }
     await nodes.kill('node-2')
     await nodes.start('node-2')
-    await until('retention goes on', () => PRIMARIES.every(name => stubs(name) > stubsBefore), WAIT_MS)
+    await until('offloading resumes', () => PRIMARIES.every(name => stubs(name) > stubsBefore), WAIT_MS)
     await clients.stop()
 
     const calls = new EventCalls(nodes.server('node-1').address)
     const count = (await eventually(() => calls.lastToken(WAIT_MS)).finally(() => calls.close())) + 1
     const log = await stream('node-2', count)
     t.equal(history.judge(log).logLength, count, 'the history of all clients is correct')
-    await until('a search finds a dropped event', async () =>
+    await until('a search finds an offloaded event', async () =>
       (await get('node-1', `/v1/search?query=${encodeURIComponent('token = 0')}`)).includes('"token":0')
     )
     await backUp('whole')
@@ -143,10 +147,10 @@ t.test(
     t.equal(
       JSON.stringify(await stream('whole', count)),
       JSON.stringify(log),
-      'a backup has the dropped events'
+      'the backup includes the offloaded events'
     )
     await becomes(
-      'health names the first event',
+      'the health report names the first event',
       () => get('cut', '/actuator/health/retention'),
       /firstEvent/
     )

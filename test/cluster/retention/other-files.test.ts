@@ -4,7 +4,7 @@ import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './tiered-nodes
 
 const ALL = range(0, 35)
 
-/** Node `a` has dropped three segments of ten events. The SECONDARY `s` has segments of this size. */
+/** Forms a cluster in which node `a` has offloaded three segments of ten events to the SECONDARY `s`, which uses the given segment size. */
 async function dropped(t: Test, segmentBytes: number) {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
   tiered.nodes.segmentBytes.set('s', segmentBytes)
@@ -23,22 +23,25 @@ async function createAgain(tiered: TieredNodes, roles: Record<string, string>): 
 }
 
 for (const segmentBytes of [40_000, 100_000, 1_000_000]) {
-  t.test(`events go to a SECONDARY with segments of ${segmentBytes} bytes, and come back`, async t => {
-    const tiered = await dropped(t, segmentBytes)
-    await tiered.restart('a')
-    t.same(await eventually(() => tiered.read('a')), ALL)
-    await tiered.admin.removeMember(CONTEXT, 's')
-    await tiered.untilFiles({ a: 'EEEE', s: '' })
-    t.same(await tiered.read('a'), ALL)
-  })
+  t.test(
+    `events are offloaded to and fetched back from a SECONDARY with segments of ${segmentBytes} bytes`,
+    async t => {
+      const tiered = await dropped(t, segmentBytes)
+      await tiered.restart('a')
+      t.same(await eventually(() => tiered.read('a')), ALL)
+      await tiered.admin.removeMember(CONTEXT, 's')
+      await tiered.untilFiles({ a: 'EEEE', s: '' })
+      t.same(await tiered.read('a'), ALL)
+    }
+  )
 }
 
 t.test(
-  'a context that is created again gets its old events from a SECONDARY with other segments',
+  'a recreated context gets its old events from a SECONDARY with different segment boundaries',
   async t => {
     const tiered = await dropped(t, 100_000)
     await createAgain(tiered, { a: 'PRIMARY', s: 'SECONDARY' })
-    await until('the change is in force', () => tiered.nodes.isSettled)
+    await until('the change has taken effect', () => tiered.nodes.isSettled)
     await until(
       's has all events',
       () => tiered.has('s') && !tiered.store('s').state.segments.retention.hasOffloaded
@@ -47,7 +50,7 @@ t.test(
   }
 )
 
-t.test('it also gets them from the preserved store of a node that is no member any more', async t => {
+t.test('a recreated context gets its old events from the preserved store of a former member', async t => {
   const tiered = await dropped(t, 100_000)
   await createAgain(tiered, { a: 'PRIMARY' })
   await until('a has all events', () => tiered.has('a') && tiered.files('a') === 'EEEE')

@@ -19,7 +19,7 @@ import {
 
 const ALL = range(0, 35)
 
-/** Node `a` has dropped three segments, which the SECONDARY `s` has. */
+/** Forms a cluster in which node `a` has offloaded three segments to the SECONDARY `s`. */
 async function dropped(t: Test, others: Record<string, string> = {}, options = {}): Promise<TieredNodes> {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', ...others }, options)
   await tiered.fill(35)
@@ -28,18 +28,18 @@ async function dropped(t: Test, others: Record<string, string> = {}, options = {
   return tiered
 }
 
-t.test('old events are read from the SECONDARY, and a read waits while it restarts', async t => {
+t.test('old events are read from the SECONDARY, and reads wait while it restarts', async t => {
   const tiered = await dropped(t)
   const { nodes } = tiered
   const disk = nodes.crash('s')
   await tiered.restart('a')
   await tiered.untilProblem('a', /No SECONDARY is connected.*Start s/)
-  await until('the verdict names it', () =>
+  await until('the health report names the SECONDARY', () =>
     tiered.admin.health().findings.some(({ meaning }) => /s is a SECONDARY of orders/.test(meaning))
   )
   const waiting = range(0, 40).map(() => tiered.read('a'))
   await until(
-    'more reads wait than there are slots',
+    'more reads are waiting than there are slots',
     () => nodes.node('a').cluster.retention.reads.stats.active >= 40
   )
   await t.rejects(
@@ -50,7 +50,7 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
     { code: 'AXONIQ-2000' }
   )
   await tiered.fill(65)
-  t.same(await tiered.read('a', 30), range(30, 65), 'newer events do not wait')
+  t.same(await tiered.read('a', 30), range(30, 65), 'reads of newer events do not wait')
   await tiered.untilProblem('a', /from token 30 onward cannot be offloaded until SECONDARY s confirms/)
   t.equal(tiered.files('a'), '---EEEE')
   await nodes.start('s', disk)
@@ -60,11 +60,11 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
   await tiered.untilFiles({ a: '------E' })
 })
 
-t.test('a segment stays while the copy of any SECONDARY is damaged', async t => {
+t.test('a segment is not offloaded while its copy on any SECONDARY is corrupt', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', t: 'SECONDARY' })
   await tiered.fill(35)
   await tiered.untilFiles({ t: 'EEEE' })
-  // Otherwise it would repair the file at once.
+  // Otherwise the node would repair the file immediately.
   tiered.nodes.node('t').cluster.repair.stop()
   tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
   await tiered.admin.updateContext(CONTEXT, DELETING_AT_ONCE)
@@ -76,7 +76,7 @@ t.test('a segment stays while the copy of any SECONDARY is damaged', async t => 
   )
 })
 
-t.test('what is damaged on one SECONDARY is read and fetched from the other', async t => {
+t.test('events that are corrupt on one SECONDARY are read and fetched from the other', async t => {
   const tiered = await dropped(t, { t: 'SECONDARY' })
   tiered.nodes.node('s').disk.fs.flipBit('/events/orders/00000000000000000000.events', 30_000, 1)
   tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
@@ -87,53 +87,59 @@ t.test('what is damaged on one SECONDARY is read and fetched from the other', as
   await tiered.untilFiles({ a: 'EEEE' })
 })
 
-t.test('the log compares no condition with events that have expired during its check', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { dcb: true })
-  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
-  const store = tiered.store('a')
-  const propose = store.propose.bind(store)
-  store.propose = async entry => {
-    store.propose = propose
-    await tiered.fill(15)
-    await tiered.untilFiles({ a: '-E' })
-    const outcome = await propose(entry)
-    t.same(outcome, { conflict: 9, isUnchecked: true })
-    return outcome
+t.test(
+  "applying an append does not check its condition against events that have expired since the leader's check",
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { dcb: true })
+    await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+    const store = tiered.store('a')
+    const propose = store.propose.bind(store)
+    store.propose = async entry => {
+      store.propose = propose
+      await tiered.fill(15)
+      await tiered.untilFiles({ a: '-E' })
+      const outcome = await propose(entry)
+      t.same(outcome, { conflict: 9, isUnchecked: true })
+      return outcome
+    }
+    const unless = { from: 0, criteria: [{ tags: ['n=99'] }] }
+    t.equal(
+      await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless),
+      15,
+      'the leader checks again'
+    )
   }
-  const unless = { from: 0, criteria: [{ tags: ['n=99'] }] }
-  t.equal(
-    await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless),
-    15,
-    'the leader checks again'
-  )
-})
+)
 
-t.test('a dead last SECONDARY is removed only after it has returned its events', async t => {
+t.test('the last SECONDARY, if dead, is removed only after it has returned its events', async t => {
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
   const disk = tiered.nodes.crash('s')
   await tiered.admin.removeNode('s')
   await tiered.untilProblem('a', /Events 20 to 29 .* were offloaded from this node.*s: it is not connected/)
   await t.rejects(tiered.read('a'), { code: 'AXONIQ-7000', message: /Start a SECONDARY/ })
-  await until('the removal waits', () => /fetch the old events of s/.test(tiered.waitsFor))
+  await until('the removal is waiting', () => /fetch the old events of s/.test(tiered.waitsFor))
   await tiered.nodes.start('s', disk)
   await tiered.untilFiles({ s: '' })
   t.equal(tiered.files('a'), 'EEEE')
   t.same(await tiered.read('a'), ALL)
 })
 
-t.test('a SECONDARY that is removed and added again keeps its files while a primary has no room', async t => {
-  const tiered = await dropped(t)
-  const { fs } = tiered.nodes.node('a').disk
-  fs.freeBytes = async () => 50_000
-  await tiered.admin.removeMember(CONTEXT, 's')
-  await tiered.admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
-  await tiered.untilProblem('a', /not have enough free space for the offloaded events/)
-  t.equal(tiered.files('s'), 'EEEE')
-  fs.freeBytes = async () => 1e9
-  await until('the change is in force', () => tiered.nodes.isSettled)
-  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
-  t.same(await tiered.read('a'), ALL)
-})
+t.test(
+  'a SECONDARY that is removed and added again keeps its files while a primary has no space for them',
+  async t => {
+    const tiered = await dropped(t)
+    const { fs } = tiered.nodes.node('a').disk
+    fs.freeBytes = async () => 50_000
+    await tiered.admin.removeMember(CONTEXT, 's')
+    await tiered.admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
+    await tiered.untilProblem('a', /not have enough free space for the offloaded events/)
+    t.equal(tiered.files('s'), 'EEEE')
+    fs.freeBytes = async () => 1e9
+    await until('the change has taken effect', () => tiered.nodes.isSettled)
+    await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+    t.same(await tiered.read('a'), ALL)
+  }
+)
 
 t.test('a new primary gets stubs, and a new SECONDARY takes over from the old one', async t => {
   const tiered = await dropped(t, { b: '', t: '' })
@@ -165,7 +171,7 @@ t.test('a SECONDARY that has lost its disk gets the old events from a backup nod
   t.same(await tiered.read('a'), ALL)
 })
 
-t.test('a primary and a SECONDARY exchange their roles', async t => {
+t.test('a primary and a SECONDARY can swap roles', async t => {
   const tiered = await dropped(t)
   await tiered.admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
   await tiered.admin.setMember(CONTEXT, { node: 'a', role: 'SECONDARY' })
@@ -173,7 +179,7 @@ t.test('a primary and a SECONDARY exchange their roles', async t => {
   t.same(await eventually(() => tiered.read('s')), ALL)
 })
 
-t.test('conditions see dropped events, also on a leader that never had them', async t => {
+t.test('conditions see offloaded events, even on a leader that never stored them', async t => {
   const tiered = await dropped(t, { b: '' }, { dcb: true })
   await until('the tags are indexed', () => !tiered.store('a').feature(dcbFeature).indexStats.isBusy)
   const disk = tiered.nodes.crash('s')
@@ -182,7 +188,7 @@ t.test('conditions see dropped events, also on a leader that never had them', as
   t.equal(
     await append(tiered.store('a'), again, { from: 0, criteria: [{ tags: ['n=3'] }] }),
     'conflict',
-    'the tables of tags open and answer without the SECONDARY'
+    'the tag tables open and serve the check without the SECONDARY'
   )
   await tiered.nodes.start('s', disk)
   await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PRIMARY' })
@@ -204,20 +210,20 @@ t.test('conditions see dropped events, also on a leader that never had them', as
     ])
 })
 
-t.test('the events of a lost SECONDARY can be given up', async t => {
+t.test('the events of a lost SECONDARY can be abandoned', async t => {
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
   await tiered.ageFullSegments()
   tiered.nodes.crash('s')
   await tiered.admin.removeNode('s')
   await tiered.admin.updateContext(CONTEXT, DELETING)
   const { retention } = tiered.nodes.node('a').cluster
-  await tiered.passHoursUntil('the status names the way out', () =>
+  await tiered.passHoursUntil('the status gives the remedy', () =>
     /cannot be read.*-prop event.deleted-events=ignore/.test(retention.status()[0]?.problem ?? '')
   )
   t.equal(tiered.store('a').firstToken(), 0)
   await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS]: 'ignore' })
   await tiered.untilDeleted(30)
-  await until('the removal is in force', () => tiered.nodes.isSettled)
+  await until('the removal has taken effect', () => tiered.nodes.isSettled)
   await tiered.untilFiles({ a: 'E' })
   t.same(await tiered.read('a', 30), range(30, 35))
 })
@@ -230,18 +236,21 @@ t.test('the only SECONDARY keeps its events when it loses its journal', async t 
   t.same(await tiered.read('a'), range(0, 45))
 })
 
-t.test('the only active backup is replaced, although a new leader cannot commit without it', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', k: 'ACTIVE_BACKUP' })
-  await tiered.fill(5)
-  const disk = await withoutJournal(tiered.nodes, 'k')
-  await tiered.restart('a')
-  await tiered.nodes.start('k', disk)
-  await until('all is well', () => tiered.admin.health().severity === 'works')
-  await tiered.fill(6)
-  t.same(await tiered.read('a'), range(0, 6))
-})
+t.test(
+  'the only active backup can be replaced even though a new leader cannot commit without it',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', k: 'ACTIVE_BACKUP' })
+    await tiered.fill(5)
+    const disk = await withoutJournal(tiered.nodes, 'k')
+    await tiered.restart('a')
+    await tiered.nodes.start('k', disk)
+    await until('the cluster is healthy', () => tiered.admin.health().severity === 'works')
+    await tiered.fill(6)
+    t.same(await tiered.read('a'), range(0, 6))
+  }
+)
 
-t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup', async t => {
+t.test('a wiped SECONDARY reports its missing events, and accepts files from a backup', async t => {
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
   const { fs: backup } = tiered.nodes.crash('s')
   await tiered.restart('a')
@@ -252,7 +261,7 @@ t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup
       .node('a')
       .administration.health()
       .findings.some(({ kind }) => kind === 'oldEventsMissing')
-  await until('the verdict says that old events are missing', isMissed)
+  await until('the health report shows that old events are missing', isMissed)
   for (const path of backup.paths.filter(path => path.endsWith('.events')))
     await writeSynced(tiered.nodes.node('s').disk.fs, path.replace('orders/', 'orders/restored/'), [
       backup.contentOf(path)
@@ -262,7 +271,7 @@ t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup
   t.same(await eventually(() => tiered.read('a')), ALL)
 })
 
-t.test('a persistent stream gets dropped events, and begins after deleted ones', async t => {
+t.test('a persistent stream delivers offloaded events, and starts after deleted ones', async t => {
   const tiered = await dropped(t)
   const store = tiered.store('a')
   const tokensOf = async (id: string) => {

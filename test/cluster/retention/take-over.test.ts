@@ -13,7 +13,7 @@ import { AT_ONCE, CONTEXT, TieredNodes } from './tiered-nodes.js'
 const file = (token: number, directory = 'orders') =>
   `/events/${directory}/${String(token).padStart(20, '0')}.events`
 
-/** Leaves nothing of a node but its event storage. */
+/** Crashes a node, and returns a file system that has only its event storage. */
 async function loseState(tiered: TieredNodes, name = 'a'): Promise<FaultyFileSystem> {
   const node = tiered.nodes.node(name)
   await checkpointed(node, ...node.consensus.groups())
@@ -30,12 +30,12 @@ async function loseState(tiered: TieredNodes, name = 'a'): Promise<FaultyFileSys
   return left
 }
 
-/** Starts a single node without state and journal, and creates the context again. */
+/** Starts a single node without state store or journal, and recreates the context so that it takes over the event files. */
 async function takeOver(t: Test, fs: FaultyFileSystem, { takeOverUnknown = true, dcb = false } = {}) {
   for (const path of fs.paths.filter(path => path.startsWith('/log/'))) await fs.remove(path)
   const options = { fs, store: new MemoryKeyValueStore(), directory: '', event: { takeOverUnknown } }
   let node = await StoreFixture.open(options)
-  // A DCB context waits for the newest feature version, which a timer proposes.
+  // A DCB context waits for the newest feature version, which is proposed by a timer.
   const ticking = setInterval(() => node.clock.advance(100), 5)
   t.teardown(() => clearInterval(ticking))
   await node.contexts.createContext({ context: CONTEXT, dcbContext: dcb })
@@ -54,26 +54,29 @@ async function recreate(tiered: TieredNodes, preserveEventStore: boolean): Promi
 }
 
 for (const preserved of [true, false])
-  t.test(`a context that was ${preserved ? 'preserved' : 'deleted'} and created again is found`, async t => {
-    const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
-    await tiered.fill(12)
-    await recreate(tiered, preserved)
-    await recreate(tiered, preserved)
-    await tiered.fill(15)
-    const events = await streamOf(tiered.store('a'))
-    const fs = await loseState(tiered)
-    await t.rejects(
-      takeOver(t, fs, { takeOverUnknown: false }),
-      /orders\.3 holds events that are unknown to both/
-    )
+  t.test(
+    `takes over the files of a context that was ${preserved ? 'preserved' : 'deleted'} and recreated`,
+    async t => {
+      const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+      await tiered.fill(12)
+      await recreate(tiered, preserved)
+      await recreate(tiered, preserved)
+      await tiered.fill(15)
+      const events = await streamOf(tiered.store('a'))
+      const fs = await loseState(tiered)
+      await t.rejects(
+        takeOver(t, fs, { takeOverUnknown: false }),
+        /orders\.3 holds events that are unknown to both/
+      )
 
-    await writeSynced(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
-    await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 have files/)
-    await fs.remove(file(0))
-    t.same(await streamOf(await takeOver(t, fs)), events)
-  })
+      await writeSynced(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
+      await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 have files/)
+      await fs.remove(file(0))
+      t.same(await streamOf(await takeOver(t, fs)), events)
+    }
+  )
 
-t.test('transformed events go on, from the first one that retention has left', async t => {
+t.test('takes over transformed events, starting at the first one that retention has kept', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(35)
   await tiered.deleteFullSegments()
@@ -94,7 +97,7 @@ t.test('transformed events go on, from the first one that retention has left', a
   await t.rejects(store.feature(aggregateFeature).events(request).next(), /to 30. If retention has deleted/)
 })
 
-t.test('a DCB context goes on after a deletion, with its tags', async t => {
+t.test('takes over a DCB context with its tags after old events were deleted', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' }, { dcb: true })
   await tiered.fill(35)
   await tiered.deleteFullSegments()
@@ -105,38 +108,42 @@ t.test('a DCB context goes on after a deletion, with its tags', async t => {
   t.equal(await append(store, [{ id: 'again', name: 'Counted', tags: [] }], unless), 'conflict')
 })
 
-t.test('a converted context goes on as a DCB context', async t => {
+t.test('takes over a converted context as a DCB context', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(15)
   await tiered.admin.convertContext(CONTEXT)
-  await until('it is converted', () => tiered.store('a').feature(dcbFeature).isActive)
+  await until('the context is converted', () => tiered.store('a').feature(dcbFeature).isActive)
   await append(tiered.store('a'), [{ id: 'tagged', name: 'Tagged', tags: ['seat=1'] }])
   const fs = await loseState(tiered)
   await t.rejects(takeOver(t, fs), /create the context with --dcb/)
   const store = await takeOver(t, fs, { dcb: true })
-  await until('its tags are indexed', () => store.feature(dcbFeature).isActive)
+  await until('the tags are indexed', () => store.feature(dcbFeature).isActive)
   t.same(await source(store, { from: 0, criteria: [{ tags: ['seat=1'] }] }), ['tagged'])
   await t.rejects(store.feature(aggregateFeature).append([event('long', 14)]), { code: 'AXONIQ-2000' })
 })
 
-t.test('a primary with stubs goes on with the files of the SECONDARY, and so does the SECONDARY', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
-  await tiered.fill(35)
-  const events = await streamOf(tiered.store('a'))
-  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
-  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
-  await tiered.untilEvent(34, 's')
-  const secondary = await loseState(tiered, 's')
-  const primary = await loseState(tiered, 'a')
-  await t.rejects(
-    takeOver(t, primary),
-    /offloaded the events in .*0\.events to a SECONDARY.*replace that file/
-  )
-  for (const token of [0, 10, 20]) await writeSynced(primary, file(token), [secondary.contentOf(file(token))])
-  for (const fs of [primary, secondary]) t.same(await streamOf(await takeOver(t, fs)), events)
-})
+t.test(
+  "takes over a SECONDARY, and a primary whose stubs were replaced with the SECONDARY's files",
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
+    await tiered.fill(35)
+    const events = await streamOf(tiered.store('a'))
+    await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+    await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+    await tiered.untilEvent(34, 's')
+    const secondary = await loseState(tiered, 's')
+    const primary = await loseState(tiered, 'a')
+    await t.rejects(
+      takeOver(t, primary),
+      /offloaded the events in .*0\.events to a SECONDARY.*replace that file/
+    )
+    for (const token of [0, 10, 20])
+      await writeSynced(primary, file(token), [secondary.contentOf(file(token))])
+    for (const fs of [primary, secondary]) t.same(await streamOf(await takeOver(t, fs)), events)
+  }
+)
 
-t.test('with a corrupt file, the events before the corruption go on as the message says', async t => {
+t.test('takes over the events before a corruption if the advice in the error is followed', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(25)
   const events = await streamOf(tiered.store('a'))
@@ -150,23 +157,26 @@ t.test('with a corrupt file, the events before the corruption go on as the messa
   t.same(await streamOf(await takeOver(t, fs)), events.slice(0, 13))
 })
 
-t.test('a founder with peers is not told to take unknown events over, because it cannot', async t => {
-  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' })
-  const { nodes } = tiered
-  await tiered.fill(15)
-  await tiered.untilEvent(14, 'p')
-  await checkpointed(nodes.node('p'), tiered.group)
-  const { disk, eventStore } = nodes.node('p')
-  await writeSynced(disk.fs, file(0, 'other'), [disk.fs.contentOf(file(0))])
-  await disk.fs.syncDirectory('/events/other')
-  await tiered.admin.createContext({ context: 'other', replicationGroup: CONTEXT })
-  await until('it refuses the context', () => eventStore.corruptContexts.has('other'))
-  t.match(eventStore.corruptContexts.get('other'), /move the directory away, and restart the node/)
-  t.notMatch(eventStore.corruptContexts.get('other'), /take-over-unknown/)
+t.test(
+  'an initial member with peers is not advised to take over unknown events, because it cannot',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' })
+    const { nodes } = tiered
+    await tiered.fill(15)
+    await tiered.untilEvent(14, 'p')
+    await checkpointed(nodes.node('p'), tiered.group)
+    const { disk, eventStore } = nodes.node('p')
+    await writeSynced(disk.fs, file(0, 'other'), [disk.fs.contentOf(file(0))])
+    await disk.fs.syncDirectory('/events/other')
+    await tiered.admin.createContext({ context: 'other', replicationGroup: CONTEXT })
+    await until('the node refuses to open the context', () => eventStore.corruptContexts.has('other'))
+    t.match(eventStore.corruptContexts.get('other'), /move the directory away, and restart the node/)
+    t.notMatch(eventStore.corruptContexts.get('other'), /take-over-unknown/)
 
-  nodes.crash('p')
-  await disk.fs.rename('/events/other', '/aside')
-  const restarted = (await nodes.start('p', disk)).eventStore
-  await nodes.append('other')
-  await until('it follows the leader', () => restarted.knownHead('other') === 1)
-})
+    nodes.crash('p')
+    await disk.fs.rename('/events/other', '/aside')
+    const restarted = (await nodes.start('p', disk)).eventStore
+    await nodes.append('other')
+    await until('the node follows the leader', () => restarted.knownHead('other') === 1)
+  }
+)

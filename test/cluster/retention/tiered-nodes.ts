@@ -10,7 +10,7 @@ import { checkpointed, join, type MemoryNodes, nodesOf, until } from '../memory/
 export const CONTEXT = 'orders'
 export const AT_ONCE = { [RETENTION_TIME]: '1ms' }
 export const DELETING = { [RETENTION_TIME]: '30d', [DELETES_LAST_COPY]: 'true' }
-/** With a SECONDARY, the primaries offload at once. Without, all events are deleted at once. */
+/** With a SECONDARY, the primaries offload immediately. Without one, all events are deleted immediately. */
 export const DELETING_AT_ONCE = { ...DELETING, ...AT_ONCE }
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
@@ -19,7 +19,7 @@ const PAYLOAD_BYTES = 6000
 
 type LogLine = readonly [fields: object, message: string]
 
-/** A context on nodes in memory. Node `a` is the only member of `_admin`, so changes never meet an election. */
+/** A context on in-memory nodes. Node `a` is the only member of `_admin`, so changes are never interrupted by an election. */
 export class TieredNodes {
   private constructor(
     readonly nodes: MemoryNodes,
@@ -28,7 +28,7 @@ export class TieredNodes {
     private readonly lines: readonly LogLine[]
   ) {}
 
-  /** `roles` by node; an empty one means no member. */
+  /** Forms a cluster and creates the context. `roles` maps node names to roles, and an empty role means that the node is not a member. */
   static async form(
     t: Test,
     roles: Record<string, string>,
@@ -39,14 +39,14 @@ export class TieredNodes {
     const log: Logger = { ...silentLogger, info: keep, warn: keep, child: () => log }
     const nodes = nodesOf(t, log)
     nodes.secondaryTimeoutMs = secondaryTimeoutMs
-    // A table of tags has four events then, so that some reach over the end of a segment.
+    // With this size a tag table covers four events, so some tables span a segment boundary.
     if (dcb) nodes.extentBytes = 20_000
     const tiered = new TieredNodes(nodes, Object.keys(roles), dcb, lines)
     await (await nodes.start('a')).administration.initialise([])
     for (const name of tiered.names.slice(1)) await tiered.joinEmpty(name)
     const members = Object.entries(roles).flatMap(([node, role]) => (role === '' ? [] : [{ node, role }]))
     await tiered.admin.createContext({ context: CONTEXT, roles: members, dcbContext: dcb })
-    await until('all members run the context by the newest rules', () =>
+    await until('all members run the context with the newest feature version', () =>
       members.every(
         ({ node }) => tiered.has(node) && tiered.store(node).feature(retentionFeature).isSupported
       )
@@ -79,7 +79,10 @@ export class TieredNodes {
     return this.nodes.node(name).eventStore.get(CONTEXT)
   }
 
-  /** Appends until the context has so many events: of the aggregate `long`, or with the identifier `<token>` and the tag `n=<token>`. */
+  /**
+   * Appends until the context has `count` events. Classic events belong to the aggregate `long`; DCB events have the id `<token>` and the
+   * tag `n=<token>`.
+   */
   async fill(count: number): Promise<void> {
     await eventually(async () => {
       const store = this.store(this.nodes.node('a').cluster.router.nodeFor(CONTEXT, 'leader')!)
@@ -95,21 +98,21 @@ export class TieredNodes {
     })
   }
 
-  /** Lets hours pass until the events before this token have a time mark. */
+  /** Advances the clocks until the events before this token have a watermark. */
   untilMarked(token: number): Promise<void> {
     return this.passHoursUntil(
-      `the events before ${token} are dated`,
+      `the events before ${token} have a watermark`,
       () => this.store('a').feature(retentionFeature).progress.markedBefore >= token
     )
   }
 
-  /** Makes the full segments of node `a` older than the time of `DELETING`. */
+  /** Makes the full segments of node `a` older than the retention time of `DELETING`. */
   async ageFullSegments(): Promise<void> {
     await this.untilMarked(this.store('a').state.segments.activeSegment)
     this.nodes.clocks.pass(31 * DAY_MS)
   }
 
-  /** Deletes the full segments of node `a`. The policy also seals its active one, which then stays for 30 days. */
+  /** Deletes the full segments of node `a`. The policy also seals its active segment, which is then retained for 30 days. */
   async deleteFullSegments(): Promise<void> {
     const { activeSegment, nextToken } = this.store('a').state.segments
     await this.ageFullSegments()
@@ -125,27 +128,27 @@ export class TieredNodes {
     )
   }
 
-  /** An hour passes each second, which is how often retention has a round. */
+  /** Advances the clocks by an hour per second, the interval between retention rounds, until the condition holds. */
   async passHoursUntil(what: string, condition: () => boolean): Promise<void> {
     const timer = setInterval(() => this.nodes.clocks.pass(HOUR_MS), 1000)
     await until(what, condition).finally(() => clearInterval(timer))
   }
 
-  /** Waits until retention has begun so many rounds on node `a`. Each asks once whether the members support it. */
+  /** Waits until retention has started `count` rounds on node `a`. Rounds are counted by their single read of `isSupported`. */
   async untilRounds(count: number): Promise<void> {
     const retention = this.store('a').feature(retentionFeature)
     let rounds = 0
     const get = () => ++rounds > 0 && Reflect.get(Object.getPrototypeOf(retention), 'isSupported', retention)
     Object.defineProperty(retention, 'isSupported', { get, configurable: true })
-    await until(`retention has had ${count} rounds`, () => rounds >= count)
+    await until(`retention has run ${count} rounds`, () => rounds >= count)
   }
 
-  /** The fields of the log lines of all nodes with this message. */
+  /** Returns the fields of every log line with this message, from all nodes. */
   logged(message: string): object[] {
     return this.lines.filter(line => line[1] === message).map(([fields]) => fields)
   }
 
-  /** The event files on the node's disk in order: `-` for a stub, `E` for events. */
+  /** Describes the node's event files in order, with `-` for a stub and `E` for a file with events. */
   files(name: string): string {
     const { fs } = this.nodes.node(name).disk
     const paths = fs.paths.filter(path => /orders(\.\d+)?\/\d+\.events$/.test(path)).sort()
@@ -157,12 +160,12 @@ export class TieredNodes {
       await until(`${name} has the files ${files}`, () => this.files(name) === files).catch(
         (error: Error) => {
           const status = JSON.stringify(this.nodes.node(name).cluster.retention.status())
-          throw new Error(`${error.message}, but ${this.files(name)}: ${status}`)
+          throw new Error(`${error.message}; it has ${this.files(name)}: ${status}`)
         }
       )
   }
 
-  /** A backup node without a leader answers from an old state, so a read there does not wait by itself. */
+  /** Waits until these nodes have the event. A read would not wait, because a backup without a leader serves stale data. */
   async untilEvent(token: number, ...names: string[]): Promise<void> {
     await until(`${names} have event ${token}`, () =>
       names.every(name => this.has(name) && this.store(name).lastToken() >= token)
@@ -174,14 +177,14 @@ export class TieredNodes {
     await until(`${name} reports ${problem}`, () => problem.test(retention.status()[0]?.problem ?? ''))
   }
 
-  /** Cuts the power after a checkpoint, when all changes of names in the context's directory are durable. */
+  /** Crashes and restarts a node, after a checkpoint and an fsync of the context's directory. */
   async restart(name: string): Promise<void> {
     await checkpointed(this.nodes.node(name), this.group)
     await this.nodes.node(name).disk.fs.syncDirectory(this.store(name).options.directory)
     await this.nodes.restart(name)
   }
 
-  /** The sequence numbers of the aggregate. */
+  /** Reads the aggregate `long` on a node and returns its sequence numbers. */
   async read(name: string, initialSequence = 0): Promise<number[]> {
     const request = { aggregateId: 'long', initialSequence, maxSequence: 0, allowSnapshots: false }
     const sequences: number[] = []
@@ -191,7 +194,7 @@ export class TieredNodes {
   }
 }
 
-/** Repeats a call that an election may fail. */
+/** Retries a call that may fail during an election. On timeout, rejects with the last error. */
 export async function eventually<T>(call: () => Promise<T>): Promise<T> {
   let last!: Promise<T>
   await until('the call succeeds', async () => {

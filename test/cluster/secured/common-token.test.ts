@@ -8,7 +8,7 @@ const PREFIX = 'axoniq.axonserver.accesscontrol'
 const names = ['node-1', 'node-2', 'node-3'] as const
 
 t.test(
-  'the common token is changed by rolling restarts while clients work',
+  'the internal token can be rotated with rolling restarts while clients keep working',
   { timeout: 240_000 },
   async t => {
     const nodes = new ClusterProcesses()
@@ -31,14 +31,14 @@ t.test(
     const tokenOf = (name: string) =>
       readFileSync(join(nodes.server(name).directory, 'security', '.token'), 'utf8').trim()
     const isWhole = async (name: string) => hasPrimaries((await contexts(name)).output, 'default', 3)
-    await until('all are members', () => isWhole('node-1'))
+    await until('all nodes are members', () => isWhole('node-1'))
 
     const client = new EventClient(nodes.server('node-1').address, 'default', token)
     t.teardown(() => client.close())
     let confirmed = 0
     const append = async () => {
       const before = confirmed
-      await until('an append is confirmed', async () => {
+      await until('an append is acknowledged', async () => {
         await client.append(`event-${confirmed}`, 0, 1).then(
           () => confirmed++,
           () => {}
@@ -56,12 +56,12 @@ t.test(
       }
     }
     await restart('the second common token', 'the first common token')
-    t.ok(confirmed >= 4, `${confirmed} events were confirmed`)
+    t.ok(confirmed >= 4, `${confirmed} events were acknowledged`)
     t.equal(await client.lastToken(), confirmed - 1)
 
     t.equal(await nodes.server('node-3').stop(), 0)
     const stranger = await start('node-3', 'a token of its own')
-    await until('another token is refused, and the log says why', () =>
+    await until('a node with a different token is rejected, and the log says why', () =>
       /does not have this node's internal token/.test(nodes.server('node-1').output)
     )
     t.match(stranger.output, /Started/)

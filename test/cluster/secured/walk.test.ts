@@ -10,7 +10,7 @@ import { ServerProcess } from '../../support/server-process.js'
 const bytes = (message: Buffer) => message
 const TOKEN = 'a-token-that-is-long-enough'
 
-t.test('only open methods and routes work without access rights', { timeout: 120_000 }, async t => {
+t.test('only public methods and routes work without credentials', { timeout: 120_000 }, async t => {
   const server = await ServerProcess.start({
     properties: {
       'axoniq.axonserver.accesscontrol.enabled': 'true',
@@ -41,7 +41,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
       if (token !== undefined) headers.set('AxonIQ-Access-Token', token)
       return headers
     }
-    /** The error code when access is refused; undefined when the call was accepted. */
+    /** Returns the error code if access is denied, or undefined if the call is allowed. */
     const call = (path: string, token?: string) =>
       new Promise<string | undefined>(resolve => {
         const opened = client.makeBidiStreamRequest(path, bytes, bytes, metadata(token), {
@@ -72,7 +72,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
     }
   })
 
-  await t.test('the port for other nodes needs the common token', async t => {
+  await t.test('the internal port requires the internal token', async t => {
     const other = await ServerProcess.start({ standalone: false })
     t.teardown(async () => {
       await other.stop()
@@ -116,7 +116,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
   })
 })
 
-/** All routes with a literal path, read from the sources. */
+/** Lists all routes with a literal path by scanning the source files. */
 function* routesOf(folder: string): Iterable<{ method: string; path: string; operation: string }> {
   for (const entry of readdirSync(folder, { withFileTypes: true, recursive: true })) {
     if (!entry.name.endsWith('.ts')) continue

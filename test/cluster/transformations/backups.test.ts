@@ -10,7 +10,7 @@ import { ServerProcess } from '../../support/server-process.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 
 t.test(
-  'a script that copies only new files has a whole backup, during a transformation and after it',
+  'a script that copies only new files makes a complete backup, both during and after a transformation',
   { timeout: 300_000 },
   async t => {
     const root = t.testdir({ node: {}, restored: {} })
@@ -26,7 +26,7 @@ t.test(
     const anonymous = event('jane', 0, 1000, 'anonymous')
     const id = await client.start('')
     await client.replace(id, [{ sequence: 0, token: 0, event: anonymous }])
-    // A directory with the name of the new file holds the work up.
+    // Stall the transformation by creating a directory with the name of the new file.
     const segment = readdirSync(server.directory, { recursive: true, encoding: 'utf8' }).find(path =>
       path.endsWith('.events')
     )!
@@ -40,7 +40,7 @@ t.test(
     t.equal((await runMyelin(['backup', 'restore', copy], join(root, 'restored'))).errors, '')
     const restored = await start('restored')
     await until(
-      'the restored node has applied it',
+      'the restored node has applied the transformation',
       async () =>
         (await restored.client.newest().catch(() => undefined))?.state === TransformationState.APPLIED
     )
@@ -53,7 +53,7 @@ t.test(
   }
 )
 
-/** Does what a backup script for Axon Server does. Returns the last full segment, which the next run passes as `after`. */
+/** Imitates a backup script for Axon Server. Returns the last closed segment, which the next run passes as `after`. */
 async function copyBackup(url: string, target: string, after: number): Promise<number> {
   const get = async <T>(path: string) => (await (await fetch(`${url}/v1/backup/${path}`)).json()) as T
   const folder = await (await fetch(`${url}/v1/backup/createControlDbBackup`, { method: 'POST' })).text()

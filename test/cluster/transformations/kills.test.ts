@@ -29,7 +29,7 @@ function* replacements(from: number) {
     yield { sequence, token: sequence * 10, event: eventAt(sequence * 10, true) }
 }
 
-/** Repeats a step that may meet a dead node or an election, until it gives anything but false. */
+/** Retries a step that may hit a dead node or an election, until it succeeds with a result other than false. */
 async function insist(what: string, step: () => Promise<unknown>): Promise<void> {
   let cause: unknown
   const attempt = () =>
@@ -78,7 +78,7 @@ t.test(
     t.teardown(stopLoad)
 
     let id = ''
-    await insist('it has started', async () => {
+    await insist('the transformation has started', async () => {
       id = (await client.newest())?.transformationId?.id ?? (await client.start('every tenth'))
     })
     const leader = (await nodes.contexts(FIRST)).find(({ context }) => context === 'default')?.leader ?? FIRST
@@ -86,43 +86,45 @@ t.test(
       insist('all changes are stored', async () =>
         client.replace(id, replacements((await client.newest())!.sequence + 1))
       ),
-      insist('some are stored', async () => (await client.newest())!.sequence >= 0).then(() => crash(leader))
+      insist('some changes are stored', async () => (await client.newest())!.sequence >= 0).then(() =>
+        crash(leader)
+      )
     ])
     const isApplied = async (each: TransformationClient) =>
       (await each.newest())!.state === TransformationState.APPLIED
     await Promise.all([
       insist(
-        'it is applying',
+        'the transformation is being applied',
         async () =>
           (await client.newest())!.state !== TransformationState.ACTIVE || client.apply(id, CHANGES - 1)
       ),
       ...NODES.map(async (name, i) => {
-        // A node that is far behind gets the finished files, and rewrites none.
+        // A node that is far behind receives the finished files and rewrites none itself.
         await insist(
-          `${name} is at work`,
+          `${name} is rewriting`,
           async () => nodes.server(name).output.includes('rewrote an event segment') || isApplied(clients[i]!)
         )
         await crash(name)
       })
     ])
-    await insist('it is applied', () => isApplied(client))
+    await insist('the transformation is applied', () => isApplied(client))
     const { confirmed, wrongReads } = await stopLoad()
-    t.same(wrongReads, [], 'aggregates had their old or their new events all the time')
+    t.same(wrongReads, [], 'every read returned either the old or the new version of each event')
 
     let count = 0
-    await insist('the end is known', async () => {
+    await insist('the last token is known', async () => {
       count = (await writers[0]!.lastToken()) + 1
     })
     const copies: Awaited<ReturnType<typeof readAll>>[] = []
     for (const each of clients)
-      await insist('all is read', async () => copies.push(await readAll(each, count, confirmed)))
+      await insist('all events are read', async () => copies.push(await readAll(each, count, confirmed)))
     t.same(
       copies,
       NODES.map(() => ({ wrong: 0, missing: [], digest: copies[0]!.digest })),
-      'all nodes serve the same, new bytes'
+      'all nodes serve the same transformed bytes'
     )
 
-    await insist('it is compacting', () => client.call('Compact'))
+    await insist('compaction has started', () => client.call('Compact'))
     await crash(THIRD)
     for (const name of NODES) {
       const { url, directory } = nodes.server(name)
@@ -131,13 +133,13 @@ t.test(
           await (await fetch(`${url}/actuator/prometheus`)).text()
         )
       )
-      // RocksDB deletes the files that it has compacted in a thread of its own.
+      // RocksDB deletes compacted files in a background thread.
       await becomes(`no file of ${name} holds an old payload`, () => filesWith(directory, SECRET), [])
     }
   }
 )
 
-/** Appends, and reads old aggregates, through each node in turn. Returns the function that stops it. */
+/** Starts appending and reading old aggregates, using the nodes round-robin. Returns a function that stops the load. */
 function startLoad(clients: readonly TransformationClient[], writers: readonly EventClient[]) {
   const seen = { confirmed: [] as string[], wrongReads: [] as string[] }
   let isStopped = false
@@ -170,7 +172,7 @@ async function readAll(client: TransformationClient, count: number, confirmed: r
   const hash = createHash('sha256')
   const missing = new Set(confirmed)
   let wrong = 0
-  // A node that has just started may not know a leader yet, and would then serve what it has.
+  // A node that has just started may not know the leader yet, and would then serve stale data.
   await client.newest()
   await client.read(count, (message, token) => {
     hash.update(message)

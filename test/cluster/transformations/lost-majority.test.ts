@@ -38,7 +38,10 @@ for (const [state, blocked] of [
           operation === 'open' && path.endsWith('rewritten.unfinished') ? new Error('not now') : undefined
         )
       await beginApplying(lost, new Map([[token, undefined]]))
-      await until(`a knows that it is ${state}`, () => transformationsOf('a')?.saved.newest?.state === state)
+      await until(
+        `a sees the transformation as ${state}`,
+        () => transformationsOf('a')?.saved.newest?.state === state
+      )
       diskOf('b').injectFault(undefined)
       const disk = nodes.crash('b')
 
@@ -56,12 +59,12 @@ for (const [state, blocked] of [
       t.same(await source(store, BLANKED), ['jane/0'])
       t.equal(await append(store, [{ id: 'no', name: 'No', tags: [] }], BLANKED), 'conflict')
       const client = connectTo(store, 's')
-      await until('the stream delivers', () => client.tokens.includes(token))
+      await until('the stream delivers the event', () => client.tokens.includes(token))
 
       await store.feature(transformationFeature).compact()
       await nodes.start('b', disk)
       await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' }))
-      // The superseded replica still has the old content, so the compaction is not finished on b until an operator has purged it.
+      // The superseded replica still has the old content, so compaction does not finish on b until an operator purges that replica.
       const { quarantine } = nodes.node('b').cluster
       await until('b has the transformation', () => transformationsOf('b')?.saved.version === 1)
       t.not(transformationsOf('b')?.finishedCompactions, 1)

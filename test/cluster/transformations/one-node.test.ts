@@ -11,10 +11,10 @@ import { ServerProcess } from '../../support/server-process.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
-/** No four letters repeat, so the compression of the state store leaves its first occurrence as it is. */
+/** No four-character sequence repeats, so the state store's compression leaves the first occurrence intact. */
 const SECRET = 'Qx7#Zk9!Wv3'
 
-t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
+t.test("a transformation and a compaction erase a person's data", { timeout: 300_000 }, async t => {
   const root = t.testdir({ node: {}, restored: {} })
   const start = async (name: string, properties = {}) => {
     const server = await ServerProcess.start({ directory: join(root, name), properties })
@@ -37,7 +37,10 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
     )
     await t.rejects(client.call('TransformEvents'), /Request 0 of the transformation contains no change/)
     await client.apply(id, 1)
-    await until('it is applied', async () => (await client.newest())!.state === TransformationState.APPLIED)
+    await until(
+      'the transformation is applied',
+      async () => (await client.newest())!.state === TransformationState.APPLIED
+    )
   }
   const backUp = async (name: string) =>
     t.equal((await runMyelin(['backup', 'create', name, '-S', server.url])).errors, '')
@@ -57,9 +60,9 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
   for (const place of [/\.journal/, /\/state\//]) t.match(filesWith(server.directory, SECRET).join(), place)
   await client.call('Compact')
   await server.waitFor(/no longer hold the old content/, 60_000)
-  // RocksDB deletes the files that it has compacted in a thread of its own.
+  // RocksDB deletes compacted files in a background thread.
   await until(
-    'journal and state store have lost it too',
+    'the secret is gone from the journal and the state store too',
     () => filesWith(server.directory, SECRET).length === 0
   )
   t.match(await client.newest(), {
@@ -69,7 +72,7 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
     applyRequester: '<anonymous>'
   })
 
-  await t.test('the dashboard shows it', withBrowser(), async t => {
+  await t.test('the dashboard shows the transformations', withBrowser(), async t => {
     const tab = await Tab.open(t)
     await tab.page.goto(`${server.url}/#contexts?name=default`)
     await tab.shows(
@@ -78,7 +81,7 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
   })
 
   await backUp('after')
-  t.not(filesWith(join(root, 'backups/before'), SECRET).length, 0, 'an earlier backup stays as it was')
+  t.not(filesWith(join(root, 'backups/before'), SECRET).length, 0, 'an earlier backup is unchanged')
   t.same(filesWith(join(root, 'backups/after'), SECRET), [])
   t.equal((await runMyelin(['backup', 'restore', '../backups/after'], join(root, 'restored'))).errors, '')
   const restored = await start('restored', { 'axoniq.axonserver.event-transformation.enabled': 'false' })

@@ -36,7 +36,7 @@ async function compact(tiered: TieredNodes, names: readonly string[]): Promise<v
   }
 }
 
-t.test('dropped events are transformed on a SECONDARY, also on members that were away', async t => {
+t.test('offloaded events are transformed on a SECONDARY, and on members that were down', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
   await dropOld(tiered)
   await tiered.untilFiles({ p: 'EEEE' })
@@ -46,11 +46,11 @@ t.test('dropped events are transformed on a SECONDARY, also on members that were
     .store('a')
     .feature(transformationFeature)
     .apply(id, COUNT - 1, '')
-  await until('it waits', () =>
+  await until('the transformation waits for the SECONDARY', () =>
     /SECONDARY/.test(tiered.store('a').feature(transformationFeature).progress.obstacle ?? '')
   )
   await tiered.nodes.start('s', disks.s)
-  await until('it is applied', () => isFinished(tiered.store('a')))
+  await until('the transformation is applied', () => isFinished(tiered.store('a')))
   await tiered.restart('a')
   await tiered.nodes.start('p', disks.p)
   await compact(tiered, ['a', 's', 'p'])
@@ -61,7 +61,7 @@ t.test('dropped events are transformed on a SECONDARY, also on members that were
   }
 })
 
-t.test('reads of dropped events go on while the SECONDARY exchanges their files', async t => {
+t.test('offloaded events stay readable while the SECONDARY replaces their files', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
   await dropOld(tiered)
   const store = tiered.store('a')
@@ -75,7 +75,7 @@ t.test('reads of dropped events go on while the SECONDARY exchanges their files'
   await compact(tiered, ['a', 's'])
 })
 
-t.test('changes of events that retention deletes meanwhile are left out', async t => {
+t.test('changes to events that retention has deleted in the meantime are skipped', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(COUNT)
   const store = tiered.store('a')
