@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import type { BackupStatus } from '../plugins/backup/backup-status.js'
 import { ServerProcess } from '../test/support/server-process.js'
 import { BytesClient } from './client.js'
-import { median } from './raft/figures.js'
+import { median } from './raft/stats.js'
 import { Appender, fill } from './scenarios/append.js'
 
 const RATIO_MIN = 0.9
@@ -67,7 +67,7 @@ async function rateDuringBackup(round: number): Promise<number> {
 }
 
 /** Measures append throughput for as long as `shouldContinue` returns true, but for at most `--seconds`. */
-async function appendsPerSecond(goesOn: (status: BackupStatus) => boolean): Promise<number> {
+async function appendsPerSecond(shouldContinue: (status: BackupStatus) => boolean): Promise<number> {
   const startedMs = performance.now()
   const seconds = () => (performance.now() - startedMs) / 1000
   let count = 0
@@ -75,7 +75,7 @@ async function appendsPerSecond(goesOn: (status: BackupStatus) => boolean): Prom
   const workers = Array.from({ length: Number(values['in-flight']) }, async () => {
     for (const appender = new Appender(client, 1); !isOver; count++) await appender.append()
   })
-  while (seconds() < Number(values.seconds) && goesOn(await status())) await delay(POLL_MS)
+  while (seconds() < Number(values.seconds) && shouldContinue(await status())) await delay(POLL_MS)
   isOver = true
   await Promise.all(workers)
   return count / seconds()

@@ -11,7 +11,7 @@ import {
 const bytes = (message: Buffer) => message
 
 /** Client credentials that a server may require. */
-export interface Entry {
+export interface Credentials {
   readonly channel?: ChannelCredentials | undefined
   readonly token?: string | undefined
 }
@@ -21,7 +21,7 @@ export class BytesClient {
   readonly #client: Client
   readonly #metadata = new Metadata()
 
-  constructor(address: string, context?: string, { channel, token }: Entry = {}) {
+  constructor(address: string, context?: string, { channel, token }: Credentials = {}) {
     if (token !== undefined) this.#metadata.set('AxonIQ-Access-Token', token)
     if (context !== undefined) this.#metadata.set('AxonIQ-Context', context)
     this.#client = new Client(address, channel ?? credentials.createInsecure(), {

@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util'
 import { ContextHistories } from '../test/cluster/processes/context-histories.js'
 import { ManyContexts, NODES } from '../test/cluster/processes/many-contexts.js'
 import { LAST_RELEASE, lastReleaseServer } from '../test/upgrade/last-release.js'
-import { median, verdict } from './raft/figures.js'
+import { median, targetText } from './raft/stats.js'
 import { timeRestart } from './scenarios/restart.js'
 
 const RATIO_MAX = 1.2
@@ -28,7 +28,7 @@ try {
     const first = await timeRestart(isReversed ? now : before, node)
     const second = await timeRestart(isReversed ? before : now, node)
     const [old, current] = isReversed ? [second, first] : [first, second]
-    for (const figure of ['startMs', 'cpuMs'] as const) ratios[figure].push(current[figure] / old[figure])
+    for (const metric of ['startMs', 'cpuMs'] as const) ratios[metric].push(current[metric] / old[metric])
     const texts = [old, current].map(
       one => `${one.startMs.toFixed(0)} ms (${one.cpuMs.toFixed(0)} ms of CPU)`
     )
@@ -36,7 +36,7 @@ try {
   }
   const ratio = median(ratios.startMs)
   console.log(`startup CPU time: ${median(ratios.cpuMs).toFixed(2)}x that of ${LAST_RELEASE}`)
-  console.log(`startup time: ${ratio.toFixed(2)}x, ${verdict(ratio <= RATIO_MAX, `at most ${RATIO_MAX}`)}`)
+  console.log(`startup time: ${ratio.toFixed(2)}x, ${targetText(ratio <= RATIO_MAX, `at most ${RATIO_MAX}`)}`)
   if (ratio > RATIO_MAX) process.exitCode = 1
 } finally {
   await Promise.all([before.nodes.remove(), now.nodes.remove()])

@@ -4,14 +4,14 @@ import { parseArgs } from 'node:util'
 import { ContextHistories } from '../test/cluster/processes/context-histories.js'
 import { ManyContexts, NODES } from '../test/cluster/processes/many-contexts.js'
 import { BytesClient } from './client.js'
-import { median, verdict } from './raft/figures.js'
 import { cpuMicros } from './raft/process-cpu.js'
+import { median, targetText } from './raft/stats.js'
 import { Appender } from './scenarios/append.js'
 import { timeRestart } from './scenarios/restart.js'
 
 const IN_FLIGHT = 64
 /** Time to wait for the last checkpoint and for the groups to quiesce. */
-const CALM_DOWN_MS = 6000
+const QUIESCE_MS = 6000
 
 const { values } = parseArgs({
   options: { contexts: { type: 'string', default: '1000' }, seconds: { type: 'string', default: '10' } }
@@ -20,11 +20,11 @@ const contexts = Number(values.contexts)
 const durationMs = 1000 * Number(values.seconds)
 const one = await measure(1)
 const many = await measure(contexts)
-judge('startup time, relative to one context', many.startMs / one.startMs, 5)
-judge('idle CPU, % of a core on the busiest node', many.idlePercent, 10)
-judge('MB per context on the largest node', (many.megabytes - one.megabytes) / (contexts - 1), 0.3)
+checkLimit('startup time, relative to one context', many.startMs / one.startMs, 5)
+checkLimit('idle CPU, % of a core on the busiest node', many.idlePercent, 10)
+checkLimit('MB per context on the largest node', (many.megabytes - one.megabytes) / (contexts - 1), 0.3)
 // Two runs with the same number of contexts differ by about 10%.
-judge('time per append, relative to one context', one.appendsPerSecond / many.appendsPerSecond, 1.1)
+checkLimit('time per append, relative to one context', one.appendsPerSecond / many.appendsPerSecond, 1.1)
 
 async function measure(count: number) {
   console.log(`${count} contexts on three nodes`)
@@ -34,15 +34,15 @@ async function measure(count: number) {
     await timed('forming', () => cluster.form())
     await timed('one append to each context', () => clients.appendToAll(NODES[0]))
     const startMs = await timed('rolling restart', () => restartAll(cluster))
-    await delay(CALM_DOWN_MS)
-    const figures = { startMs, ...(await idle(cluster)), appendsPerSecond: await appends(cluster) }
+    await delay(QUIESCE_MS)
+    const results = { startMs, ...(await idle(cluster)), appendsPerSecond: await appends(cluster) }
     await cluster.nodes.kill(NODES[0])
     await timed('new leaders after a kill', () => cluster.ledWithout(NODES[0]))
     await timed('restart and one read of each context', () =>
       cluster.nodes.start(NODES[0]).then(() => clients.readAll(NODES[0]))
     )
     await timed('joining a fourth node', () => cluster.grow())
-    return figures
+    return results
   } finally {
     await clients.close()
     await cluster.nodes.remove()
@@ -120,11 +120,11 @@ async function timed<T>(what: string, task: () => Promise<T>): Promise<T> {
   return result
 }
 
-function show(what: string, figures: readonly number[]): void {
-  console.log(`  ${what}: ${figures.map(figure => Number(figure.toFixed(figure < 100 ? 1 : 0))).join(', ')}`)
+function show(what: string, results: readonly number[]): void {
+  console.log(`  ${what}: ${results.map(value => Number(value.toFixed(value < 100 ? 1 : 0))).join(', ')}`)
 }
 
-function judge(what: string, figure: number, max: number): void {
-  console.log(`${what}: ${figure.toFixed(2)} ${verdict(figure <= max, `at most ${max}`)}`)
-  if (figure > max) process.exitCode = 1
+function checkLimit(what: string, value: number, max: number): void {
+  console.log(`${what}: ${value.toFixed(2)} ${targetText(value <= max, `at most ${max}`)}`)
+  if (value > max) process.exitCode = 1
 }

@@ -54,7 +54,7 @@ export async function measure(
     perSecond: count / elapsedSeconds,
     p50Ms: latenciesMs[Math.floor(count * 0.5)] ?? 0,
     p99Ms: latenciesMs[Math.floor(count * 0.99)] ?? 0,
-    ...serverFigures(cpuBefore, cpuAfter, count, load.serverPid)
+    ...serverStats(cpuBefore, cpuAfter, count, load.serverPid)
   }
 }
 
@@ -76,7 +76,7 @@ export async function measureStream(
     scenario,
     case: name,
     perSecond: count / elapsedSeconds,
-    ...serverFigures(cpuBefore, cpuMicros(load.serverPid), count, load.serverPid)
+    ...serverStats(cpuBefore, cpuMicros(load.serverPid), count, load.serverPid)
   }
 }
 
@@ -97,7 +97,7 @@ export function table(rows: readonly Row[]): string {
   return [line(head), ...cells.map(line)].join('\n')
 }
 
-function serverFigures(
+function serverStats(
   before: number | undefined,
   after: number | undefined,
   count: number,

@@ -5,8 +5,8 @@ import { parseArgs } from 'node:util'
 import { credentials } from '@grpc/grpc-js'
 import { newToken } from '../src/access/index.js'
 import { TestAuthority } from '../test/support/certificates.js'
-import { type Comparison, comparisonText, inTurn } from './in-turn.js'
-import { verdict } from './raft/figures.js'
+import { type Comparison, compareServers, comparisonText } from './compare-servers.js'
+import { targetText } from './raft/stats.js'
 import { tokenCheck } from './token-check.js'
 
 /** Measures the cost of access control and TLS by alternating between a plain server, one with a token, and one with a token and TLS. */
@@ -28,8 +28,8 @@ try {
     `token check: ${knownMicros.toFixed(2)} us for a known token, ${firstMicros.toFixed(2)} us for a new one`
   )
   const isQuick = Math.max(firstMicros, knownMicros) < TOKEN_CHECK_MICROS_MAX
-  console.log(`  ${verdict(isQuick, `less than ${TOKEN_CHECK_MICROS_MAX} us`)}`)
-  for (const comparison of await inTurn(candidates(), {
+  console.log(`  ${targetText(isQuick, `less than ${TOKEN_CHECK_MICROS_MAX} us`)}`)
+  for (const comparison of await compareServers(candidates(), {
     rounds: Number(values.rounds),
     seconds: Number(values.seconds),
     warmUpSeconds: Number(values['warm-up'])
@@ -55,11 +55,11 @@ function candidates() {
   const channel = credentials.createSsl(readFileSync(authority.file))
   return [
     { name: 'plain', options: {} },
-    { name: 'access control', options: { properties: closed }, entry: { token } },
+    { name: 'access control', options: { properties: closed }, credentials: { token } },
     {
       name: 'TLS and access control',
       options: { properties: { ...closed, ...encrypted } },
-      entry: { token, channel }
+      credentials: { token, channel }
     }
   ]
 }
@@ -67,7 +67,7 @@ function candidates() {
 function* linesOf(comparison: Comparison): Iterable<string> {
   yield comparisonText(comparison)
   const [, access, tls] = comparison.results
-  yield `  ${verdict(access!.ratio <= ACCESS_RATIO_MAX, `access control ${access!.ratio.toFixed(2)}x, at most ${ACCESS_RATIO_MAX}`)}`
+  yield `  ${targetText(access!.ratio <= ACCESS_RATIO_MAX, `access control ${access!.ratio.toFixed(2)}x, at most ${ACCESS_RATIO_MAX}`)}`
   const most = TLS_RATIO_MAX[comparison.scenario === 'stream' ? 'streams' : 'calls']
-  yield `  ${verdict(tls!.ratio <= most, `TLS ${tls!.ratio.toFixed(2)}x, at most ${most}`)}`
+  yield `  ${targetText(tls!.ratio <= most, `TLS ${tls!.ratio.toFixed(2)}x, at most ${most}`)}`
 }

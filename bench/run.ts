@@ -7,7 +7,7 @@ import { BytesClient } from './client.js'
 import { type Row, residentMegabytes, table } from './measure.js'
 import { append } from './scenarios/append.js'
 import { calibrate } from './scenarios/calibrate.js'
-import { commands, commandsOfMany } from './scenarios/command.js'
+import { commands, commandsFromManyClients } from './scenarios/command.js'
 import { stream } from './scenarios/stream.js'
 
 const { values } = parseArgs({
@@ -20,7 +20,7 @@ const { values } = parseArgs({
   }
 })
 
-const wanted = new Set(values.only.split(','))
+const selected = new Set(values.only.split(','))
 const own = values.server === undefined ? await ServerProcess.start() : undefined
 const address = own?.address ?? values.server!
 const serverPid = own?.pid ?? (values['server-pid'] === undefined ? undefined : Number(values['server-pid']))
@@ -31,12 +31,12 @@ const client = new BytesClient(address)
 const handler = new BytesClient(address)
 const rows: Row[] = []
 try {
-  if (wanted.has('calibrate')) rows.push(...(await calibrate(load)))
-  if (wanted.has('append')) rows.push(...(await append(client, load)))
-  if (wanted.has('stream')) rows.push(...(await stream(client, load)))
-  if (wanted.has('command')) {
+  if (selected.has('calibrate')) rows.push(...(await calibrate(load)))
+  if (selected.has('append')) rows.push(...(await append(client, load)))
+  if (selected.has('stream')) rows.push(...(await stream(client, load)))
+  if (selected.has('command')) {
     rows.push(...(await commands(client, handler, load)))
-    rows.push(...(await commandsOfMany(() => new BytesClient(address), handler, load)))
+    rows.push(...(await commandsFromManyClients(() => new BytesClient(address), handler, load)))
   }
 } finally {
   client.close()

@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import type { ScrubStatus } from '../src/api/index.js'
 import { ServerProcess } from '../test/support/server-process.js'
 import { BytesClient } from './client.js'
-import { median } from './raft/figures.js'
+import { median } from './raft/stats.js'
 import { Appender, fill } from './scenarios/append.js'
 
 const RATIO_MAX = 1.5

@@ -53,8 +53,8 @@ async function duringSearches(measuring: Promise<Row>): Promise<Row> {
   })
   while (!isOver) {
     const beganMs = performance.now()
-    const answer = await fetch(`${server.url}/v1/search?${new URLSearchParams({ query: values.query })}`)
-    assert.match((await answer.text()).slice(-1000), /event:done/)
+    const response = await fetch(`${server.url}/v1/search?${new URLSearchParams({ query: values.query })}`)
+    assert.match((await response.text()).slice(-1000), /event:done/)
     console.log(`A search took ${Math.round(performance.now() - beganMs)} ms`)
   }
   return measured

@@ -4,11 +4,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ServerProcess, type ServerProcessOptions } from '../test/support/server-process.js'
 import { lastReleaseServer } from '../test/upgrade/last-release.js'
 import { cpuMicros, residentMegabytes } from './measure.js'
-import { median } from './raft/figures.js'
+import { median } from './raft/stats.js'
 
 const ROUNDS = 5
 /** How long to idle before measuring memory. V8 releases the garbage from startup only after several idle seconds. */
-const REST_MS = 30_000
+const IDLE_MS = 30_000
 
 const checkout = lastReleaseServer()
 const candidates: Record<string, ServerProcessOptions> = {
@@ -24,7 +24,7 @@ try {
       started.push({ name, server, cpuMs: cpuMicros(server.pid)! / 1000 })
     }
   }
-  await delay(REST_MS)
+  await delay(IDLE_MS)
   for (const name of Object.keys(candidates)) {
     const own = started.filter(start => start.name === name)
     const megabytes = median(own.map(({ server }) => residentMegabytes(server.pid)))

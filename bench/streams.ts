@@ -12,7 +12,7 @@ import {
 } from '../test/support/stream-client.js'
 import { BytesClient } from './client.js'
 import { cpuMicros } from './measure.js'
-import { median } from './raft/figures.js'
+import { median } from './raft/stats.js'
 import { fill } from './scenarios/append.js'
 
 const RATIO_MIN = 0.7

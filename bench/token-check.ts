@@ -7,7 +7,7 @@ import {
 } from '../src/access/index.js'
 import { silentLogger, systemClock } from '../src/kernel/index.js'
 import type { Identity } from '../src/wire/index.js'
-import { median } from './raft/figures.js'
+import { median } from './raft/stats.js'
 
 const CALLERS = 5_000
 const ROUNDS = 21

@@ -5,7 +5,7 @@ import { Worker } from 'node:worker_threads'
 import { ServerProcess } from '../test/support/server-process.js'
 import { TransformationClient } from '../test/support/transformation-client.js'
 import { BytesClient } from './client.js'
-import { median, verdict } from './raft/figures.js'
+import { median, targetText } from './raft/stats.js'
 import { Appender, fill } from './scenarios/append.js'
 
 const RATIO_MAX = 2
@@ -33,7 +33,7 @@ try {
   for (const phase of ['collecting', 'applying'] as const) {
     const ratio = median(rounds.map(round => round[phase]))
     console.log(
-      verdict(
+      targetText(
         ratio <= RATIO_MAX,
         `append p99 while ${phase}: ${ratio.toFixed(2)}x the baseline (at most ${RATIO_MAX})`
       )

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { comparisonText, inTurn, SCENARIOS } from './in-turn.js'
+import { compareServers, comparisonText, SCENARIOS } from './compare-servers.js'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -21,5 +21,10 @@ const candidates = positionals.map(argument => {
   const [name = '', checkout = '.'] = argument.split('=')
   return { name, options: { checkout: resolve(checkout) } }
 })
-const turns = { rounds: Number(values.rounds), seconds: Number(values.seconds), warmUpSeconds: 4, scenarios }
-for (const comparison of await inTurn(candidates, turns)) console.log(comparisonText(comparison))
+const options = {
+  rounds: Number(values.rounds),
+  seconds: Number(values.seconds),
+  warmUpSeconds: 4,
+  scenarios
+}
+for (const comparison of await compareServers(candidates, options)) console.log(comparisonText(comparison))

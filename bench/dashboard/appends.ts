@@ -4,13 +4,13 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ServerProcess } from '../../test/support/server-process.js'
 import { BytesClient } from '../client.js'
 import { cpuMicros, measure, type Row, table } from '../measure.js'
-import { median } from '../raft/figures.js'
+import { median } from '../raft/stats.js'
 import { Appender } from '../scenarios/append.js'
 
 const DASHBOARDS = 10
 const ROUNDS = 7
 const IN_FLIGHT = 16
-const REST_MS = 10_000
+const IDLE_MS = 10_000
 const RATIO_MAX = 1.1
 
 const server = await ServerProcess.start()
@@ -25,9 +25,7 @@ try {
   console.log(
     `Medians: ${time.toFixed(2)}x the server CPU time (at most ${RATIO_MAX}), ${rate.toFixed(2)}x the throughput`
   )
-  console.log(
-    `Idle: ${await restingLoad(DASHBOARDS)} of a core with dashboards, ${await restingLoad(0)} without`
-  )
+  console.log(`Idle: ${await idleLoad(DASHBOARDS)} of a core with dashboards, ${await idleLoad(0)} without`)
   process.exitCode = time <= RATIO_MAX ? 0 : 1
 } finally {
   client.close()
@@ -39,24 +37,24 @@ try {
 async function open(dashboards: number): Promise<AbortController> {
   const closed = new AbortController()
   for (let i = 0; i < dashboards; i++) {
-    const answer = await fetch(`${server.url}/internal/dashboard/stream?details=true`, {
+    const response = await fetch(`${server.url}/internal/dashboard/stream?details=true`, {
       signal: closed.signal
     })
-    assert(answer.ok)
-    answer.body!.pipeTo(new WritableStream()).catch(() => assert(closed.signal.aborted))
+    assert(response.ok)
+    response.body!.pipeTo(new WritableStream()).catch(() => assert(closed.signal.aborted))
   }
   return closed
 }
 
 /** Measures the node's idle CPU usage as a percentage of one core. On a busy machine this is far more stable than append throughput. */
-async function restingLoad(dashboards: number): Promise<string> {
+async function idleLoad(dashboards: number): Promise<string> {
   const closed = await open(dashboards)
   await delay(1000)
   const before = cpuMicros(server.pid)!
-  await delay(REST_MS)
+  await delay(IDLE_MS)
   const micros = cpuMicros(server.pid)! - before
   closed.abort()
-  return `${(micros / REST_MS / 10).toFixed(1)} %`
+  return `${(micros / IDLE_MS / 10).toFixed(1)} %`
 }
 
 async function appends(dashboards: number): Promise<Row> {

@@ -5,7 +5,7 @@ import { ROUND_MS } from '../../plugins/dashboard/stats-collector.js'
 import { startLarge } from '../../test/plugins/dashboard/simulated-cluster.js'
 import { Tab, withBrowser } from '../../test/support/browser.js'
 import { shippedServer } from '../../test/support/shipped-server.js'
-import { median } from '../raft/figures.js'
+import { median } from '../raft/stats.js'
 
 const FIRST_VIEW_MS_MAX = 1000
 const REFRESH_MS_MAX = 60

@@ -1,4 +1,4 @@
-import { median } from '../raft/figures.js'
+import { median } from '../raft/stats.js'
 
 export type Operation = (worker: number) => Promise<void>
 /** Measures one side of a comparison for one round, and resolves with the result in microseconds. */

@@ -3,13 +3,13 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import {
   appendRequest,
+  type PlainCriterion,
   type PlainEvent,
   type PlainSelection,
-  sourceRequest,
-  type Wanted
+  sourceRequest
 } from '../../test/support/dcb-messages.js'
 import type { BytesClient } from '../client.js'
-import { fillingFrom, type TaggedStore } from './tagged-client.js'
+import { fillBatch, type TaggedStore } from './tagged-client.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 
@@ -18,12 +18,12 @@ export class MyelinStore implements TaggedStore {
   constructor(private readonly client: BytesClient) {}
 
   async append(events: readonly PlainEvent[], unless?: PlainSelection): Promise<number> {
-    const answer = await send(this.client, 'dcb.DcbEventStore/Append', [appendRequest(events, unless)])
-    return decodeMessage(AppendEventsResponse, answer).consistencyMarker
+    const response = await send(this.client, 'dcb.DcbEventStore/Append', [appendRequest(events, unless)])
+    return decodeMessage(AppendEventsResponse, response).consistencyMarker
   }
 
-  async count(wanted: Wanted): Promise<number> {
-    const request = sourceRequest({ from: 0, criteria: [wanted] })
+  async count(criterion: PlainCriterion): Promise<number> {
+    const request = sourceRequest({ from: 0, criteria: [criterion] })
     let messages = 0
     for await (const _ of this.client.serverStream(`${PACKAGE}.dcb.DcbEventStore/Source`, request)) messages++
     return messages - 1
@@ -48,7 +48,7 @@ export async function fillClassic(client: BytesClient, events: number): Promise<
     })
   }
   for (let stored = 0; stored < events; ) {
-    const filling = fillingFrom(stored)
+    const filling = fillBatch(stored)
     await send(client, 'EventStore/AppendEvent', filling.map(classic))
     stored += filling.length
   }

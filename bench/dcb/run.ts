@@ -25,7 +25,7 @@ const server = await ServerProcess.start()
 const serverMicros = () => cpuMicros([server.pid])
 const clients = [new BytesClient(server.address)]
 try {
-  if (values.umadb !== undefined) await besideUmaDb(values.umadb)
+  if (values.umadb !== undefined) await compareWithUmaDb(values.umadb)
   else {
     const small = await filled('small', STRETCH)
     for (const [name, run] of Object.entries({ appends, size, checks, names, bytes }))
@@ -42,18 +42,22 @@ async function appends(small: TaggedClient): Promise<void> {
   const plain = () => small.append()
   const others = () => Array.from({ length: 19 }, () => ({ tags: [`course=${randomUUID()}`] }))
   for (const inFlight of [64, 1])
-    await inTurn('conditional vs. classic append', [plain, worker => classic[worker]!.append()], inFlight)
-  await inTurn('20 criteria vs. one', [() => small.append(others()), plain])
-  await inTurn('frequent vs. rare tag', [() => small.append([{ tags: ['tenant=acme'] }]), plain])
+    await compareOperations(
+      'conditional vs. classic append',
+      [plain, worker => classic[worker]!.append()],
+      inFlight
+    )
+  await compareOperations('20 criteria vs. one', [() => small.append(others()), plain])
+  await compareOperations('frequent vs. rare tag', [() => small.append([{ tags: ['tenant=acme'] }]), plain])
 }
 
 async function size(small: TaggedClient): Promise<void> {
   const large = await filled('large', Math.ceil(Number(values.events) / STRETCH) * STRETCH)
   console.log(`after filling: ${residentMegabytes(server.pid).toFixed(0)} MB`)
-  await inTurn('append, large vs. small context', [() => large.append(), () => small.append()], 64)
+  await compareOperations('append, large vs. small context', [() => large.append(), () => small.append()], 64)
   const sources = [() => large.sourceCourse(), () => small.sourceCourse()]
-  await inTurn('source 20 events, large vs. small context', sources)
-  await inTurn('the same in wall-clock time', sources, 1, wallMicros)
+  await compareOperations('source 20 events, large vs. small context', sources)
+  await compareOperations('the same in wall-clock time', sources, 1, wallMicros)
   const before = diskBytes('read')
   for (let i = 0; i < 1000; i++) await large.sourceCourse()
   console.log(
@@ -105,19 +109,19 @@ async function bytes(): Promise<void> {
   )
 }
 
-async function besideUmaDb(program: string): Promise<void> {
+async function compareWithUmaDb(program: string): Promise<void> {
   const uma = await UmaStore.start(program)
   try {
     const both = [await filled('beside', 2 * STRETCH), new TaggedClient(uma)]
     await both[1]!.fill(2 * STRETCH)
     for (const inFlight of [1, 64])
-      await inTurn(
+      await compareOperations(
         'time per append, Myelin vs. UmaDB',
         both.map(side => () => side.append()),
         inFlight,
         wallMicros
       )
-    await inTurn(
+    await compareOperations(
       'time to source 20 events, Myelin vs. UmaDB',
       both.map(side => () => side.sourceCourse()),
       1,
@@ -137,7 +141,7 @@ async function filled(context: string, events: number): Promise<TaggedClient> {
   return client
 }
 
-function inTurn(
+function compareOperations(
   name: string,
   operations: readonly Operation[],
   inFlight = 1,

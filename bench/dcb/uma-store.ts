@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { eventually } from '../../test/plugins/rest/http-client.js'
-import type { PlainEvent, PlainSelection, Wanted } from '../../test/support/dcb-messages.js'
+import type { PlainCriterion, PlainEvent, PlainSelection } from '../../test/support/dcb-messages.js'
 import { freePorts } from '../../test/support/free-ports.js'
-import { endWithThisProcess } from '../../test/support/process-guard.js'
+import { killOnExit } from '../../test/support/process-guard.js'
 import { BytesClient } from '../client.js'
 import type { TaggedStore } from './tagged-client.js'
 
@@ -29,7 +29,7 @@ export class UmaStore implements TaggedStore {
       stdio: 'ignore',
       detached: true
     })
-    endWithThisProcess(child)
+    killOnExit(child)
     const client = new BytesClient(address)
     await eventually('UmaDB responds', () =>
       client.unary(`${SERVICE}/Head`, Buffer.alloc(0)).then(
@@ -52,15 +52,15 @@ export class UmaStore implements TaggedStore {
         .tag(2, WireType.Varint)
         .uint64(unless.from)
         .join()
-    const answer = new BinaryReader(
+    const response = new BinaryReader(
       await this.client.unary(`${SERVICE}/Append`, Buffer.from(request.finish()))
     )
-    answer.tag()
-    return Number(answer.uint64())
+    response.tag()
+    return Number(response.uint64())
   }
 
-  async count(wanted: Wanted): Promise<number> {
-    const request = Buffer.from(withQuery(new BinaryWriter(), [wanted]).finish())
+  async count(criterion: PlainCriterion): Promise<number> {
+    const request = Buffer.from(withQuery(new BinaryWriter(), [criterion]).finish())
     let events = 0
     for await (const message of this.client.serverStream(`${SERVICE}/Read`, request)) {
       for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
@@ -79,7 +79,7 @@ export class UmaStore implements TaggedStore {
   }
 }
 
-function withQuery(message: BinaryWriter, criteria: readonly Wanted[]): BinaryWriter {
+function withQuery(message: BinaryWriter, criteria: readonly PlainCriterion[]): BinaryWriter {
   message.tag(1, BYTES).fork()
   for (const { names = [], tags = [] } of criteria) {
     message.tag(1, BYTES).fork()

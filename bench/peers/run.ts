@@ -40,7 +40,7 @@ const client = new Client(`localhost:${server.port}`, credentials.createInsecure
 const bytes = (buffer: Buffer) => buffer
 
 /** Completes an operation when its call ends, without the overhead of the promise and timer in `callNode`. */
-class Answer implements NodeCallListener {
+class CompletionListener implements NodeCallListener {
   constructor(private readonly done: (error?: Error) => void) {}
 
   onMessage(): void {}
@@ -55,7 +55,7 @@ class Answer implements NodeCallListener {
 }
 
 const overFrames: Operation = done => {
-  const call = network.calls.open('echo', { path: '/bench.Echo/Unary' }, new Answer(done))
+  const call = network.calls.open('echo', { path: '/bench.Echo/Unary' }, new CompletionListener(done))
   call.write(message)
   call.end()
 }

@@ -2,8 +2,8 @@ import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
 import type { LoopResult } from './closed-loop.js'
 import { EtcdCluster } from './etcd-cluster.js'
 import { etcdPuts } from './etcd-puts.js'
-import { medianOf } from './figures.js'
 import { replicatedAppends } from './replicated-appends.js'
+import { medianOf } from './stats.js'
 
 /** The cases, each with its required append throughput as a multiple of etcd's put throughput in the same run. */
 const CASES = [
@@ -15,7 +15,7 @@ const LARGE = { inFlight: 16, eventsPerTransaction: 100, eventsPerSecondMin: 60_
 
 const WARM_UP_SECONDS = 8
 
-export interface Measuring {
+export interface MeasureOptions {
   readonly payloadBytes: number
   readonly seconds: number
   readonly warmUpSeconds: number
@@ -40,25 +40,28 @@ export interface AppendRows {
 }
 
 /** Compares appends with etcd's puts. Both clusters run throughout, so that other load on the machine affects both. */
-export async function appendRows(measuring: Measuring, etcdBinary: string | undefined): Promise<AppendRows> {
+export async function appendRows(
+  options: MeasureOptions,
+  etcdBinary: string | undefined
+): Promise<AppendRows> {
   const processes = await RaftProcesses.start()
   const etcd = etcdBinary === undefined ? undefined : await EtcdCluster.start(etcdBinary)
   try {
-    await warmUp(processes, etcd, measuring)
+    await warmUp(processes, etcd, options)
     const rows: AppendRow[] = []
     for (const { inFlight, ratioMin } of CASES) {
-      const load = { ...measuring, inFlight }
+      const load = { ...options, inFlight }
       const ours: LoopResult[] = []
       const theirs: LoopResult[] = []
-      for (let round = 0; round < measuring.rounds; round++) {
+      for (let round = 0; round < options.rounds; round++) {
         if (etcd !== undefined) theirs.push(await etcdPuts(etcd, load))
         ours.push(await replicatedAppends(processes, { ...load, eventsPerTransaction: 1 }))
       }
       rows.push({ inFlight, ratioMin, ...compared(medianOf(ours), medianOf(theirs)) })
     }
     const large: LoopResult[] = []
-    for (let round = 0; round < measuring.rounds; round++)
-      large.push(await replicatedAppends(processes, { ...measuring, ...LARGE }))
+    for (let round = 0; round < options.rounds; round++)
+      large.push(await replicatedAppends(processes, { ...options, ...LARGE }))
     const transactions = medianOf(large)!
     const eventsPerSecond = transactions.perSecond * LARGE.eventsPerTransaction
     const { eventsPerSecondMin } = LARGE
@@ -73,7 +76,7 @@ export async function appendRows(measuring: Measuring, etcdBinary: string | unde
 async function warmUp(
   processes: RaftProcesses,
   etcd: EtcdCluster | undefined,
-  { payloadBytes }: Measuring
+  { payloadBytes }: MeasureOptions
 ): Promise<void> {
   const load = { payloadBytes, inFlight: 64, seconds: WARM_UP_SECONDS, warmUpSeconds: 0 }
   await replicatedAppends(processes, { ...load, eventsPerTransaction: 1 })

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { BareNodes } from '../../test/cluster/processes/bare-nodes.js'
 import { ProbeCall } from '../../test/cluster/processes/probe-protocol.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'
-import { cpuAtRest } from './process-cpu.js'
+import { idleCpu } from './process-cpu.js'
 
 /** Measures proposals to a state machine that only counts. They are spread over all groups, and each is sent to its group's leader. */
 export async function bareProposals(
@@ -45,7 +45,7 @@ export async function idleGroups(groups: number, seconds: number): Promise<IdleR
     await cluster.leaders()
     // Waits for the work that follows an election to finish.
     await new Promise(resolve => setTimeout(resolve, 5000))
-    const cpuMsPerSecond = await cpuAtRest(cluster.pids, seconds)
+    const cpuMsPerSecond = await idleCpu(cluster.pids, seconds)
     return { groups, cpuMsPerSecond, percentPerNode: cpuMsPerSecond / 10 / cluster.nodes.length }
   } finally {
     await cluster.remove()

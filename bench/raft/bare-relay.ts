@@ -2,11 +2,11 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { closedLoop, type LoopResult } from './closed-loop.js'
-import { loopText, medianOf } from './figures.js'
+import { loopText, medianOf } from './stats.js'
 
 /** Buffers with the wire size of a command and of its response. */
 const REQUEST = Buffer.alloc(530)
-const ANSWER = Buffer.alloc(130)
+const RESPONSE = Buffer.alloc(130)
 
 export interface RelayRow {
   readonly one: LoopResult
@@ -24,7 +24,7 @@ export async function bareRelay(load: {
 }): Promise<RelayRow> {
   const handler = createServer(socket => {
     socket.setNoDelay(true)
-    socket.on('data', () => socket.write(ANSWER))
+    socket.on('data', () => socket.write(RESPONSE))
     socket.on('error', () => {})
   })
   handler.listen(0, '127.0.0.1')

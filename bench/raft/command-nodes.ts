@@ -4,7 +4,7 @@ import { BytesClient } from '../client.js'
 import { command } from '../messages.js'
 import { COMMAND_NAME, DISPATCH, handleCommands } from '../scenarios/command.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'
-import { loopText, medianOf, verdict } from './figures.js'
+import { loopText, medianOf, targetText } from './stats.js'
 
 export interface CommandRow {
   readonly inFlight: number
@@ -29,7 +29,7 @@ export async function commandNodes(load: CommandLoad): Promise<CommandRow[]> {
   try {
     const rows: CommandRow[] = []
     const [one, two] = processes.nodes as [RaftProcess, RaftProcess]
-    const places = {
+    const layouts = {
       same: { callers: [one], handlers: [one] },
       other: { callers: [one], handlers: [two] },
       spread: { callers: processes.nodes, handlers: processes.nodes }
@@ -37,8 +37,8 @@ export async function commandNodes(load: CommandLoad): Promise<CommandRow[]> {
     for (const inFlight of [1, 64]) {
       const results = { same: [], other: [], spread: [] } as Record<string, LoopResult[]>
       for (let round = 0; round <= load.rounds; round++)
-        for (const [name, place] of Object.entries(places)) {
-          const result = await between(place, { ...load, inFlight }, processes.pids)
+        for (const [name, layout] of Object.entries(layouts)) {
+          const result = await between(layout, { ...load, inFlight }, processes.pids)
           // The first round is a JIT warm-up and is not counted.
           if (round > 0) results[name]!.push(result)
         }
@@ -57,11 +57,11 @@ export function* commandLines({ inFlight, same, other, spread }: CommandRow): It
   yield `  on another node: ${loopText(other)}`
   yield `  callers and handlers on all three: ${loopText(spread)}`
   const p50 = other.p50Ms / same.p50Ms
-  yield `  ${verdict(p50 <= 1.6, `p50 ${p50.toFixed(2)}x, at most 1.6`)}`
+  yield `  ${targetText(p50 <= 1.6, `p50 ${p50.toFixed(2)}x, at most 1.6`)}`
   const cpu = other.serverMicros / same.serverMicros
-  yield `  ${verdict(cpu <= 1.6, `CPU ${cpu.toFixed(2)}x, at most 1.6`)}`
+  yield `  ${targetText(cpu <= 1.6, `CPU ${cpu.toFixed(2)}x, at most 1.6`)}`
   const rate = spread.perSecond / same.perSecond
-  yield `  ${verdict(rate >= 0.7, `throughput over three nodes ${rate.toFixed(2)}x, at least 0.7`)}`
+  yield `  ${targetText(rate >= 0.7, `throughput over three nodes ${rate.toFixed(2)}x, at least 0.7`)}`
 }
 
 async function between(
@@ -74,11 +74,11 @@ async function between(
   const stops = await Promise.all(workers.map(handleCommands))
   // Other nodes learn about a handler shortly after its registration is acknowledged.
   await new Promise(resolve => setTimeout(resolve, 200))
-  let turn = 0
+  let next = 0
   try {
     return await closedLoop(
       done => {
-        const client = clients[turn++ % clients.length]!
+        const client = clients[next++ % clients.length]!
         client.unary(DISPATCH, command(COMMAND_NAME)).then(() => done(), done)
       },
       { ...load, pids }

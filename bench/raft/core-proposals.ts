@@ -11,7 +11,7 @@ import {
 import { SeededRandom } from '../../src/storage/testing.js'
 
 const VOTERS = [1, 2, 3]
-const KEPT_ENTRIES = 4096
+const RETAINED_ENTRIES = 4096
 const PAYLOAD_BYTES = 300
 const WARM_UP_MS = 1000
 
@@ -74,7 +74,7 @@ class CoreGroup {
       for (const node of this.#nodes.values()) {
         if (!node.core.hasReady()) continue
         isBusy = true
-        for (const message of node.turn()) this.#nodes.get(message.to)!.core.step(message)
+        for (const message of node.processReady()) this.#nodes.get(message.to)!.core.step(message)
       }
     }
   }
@@ -99,7 +99,7 @@ class Replica {
   }
 
   /** Processes one `Ready`, and returns the messages for the other replicas. Storing and applying take no time. */
-  turn(): Message[] {
+  processReady(): Message[] {
     const { messages, append, apply } = this.core.ready()
     const out = [...messages]
     if (append !== undefined) {
@@ -148,8 +148,8 @@ class RecentLog implements LogView {
     if (entries.length === 0) return
     this.#entries.length = entries[0]!.index - this.#first
     this.#entries.push(...entries)
-    if (this.#entries.length < KEPT_ENTRIES * 2) return
-    this.#entries = this.#entries.slice(-KEPT_ENTRIES)
-    this.#first = entries.at(-1)!.index - KEPT_ENTRIES + 1
+    if (this.#entries.length < RETAINED_ENTRIES * 2) return
+    this.#entries = this.#entries.slice(-RETAINED_ENTRIES)
+    this.#first = entries.at(-1)!.index - RETAINED_ENTRIES + 1
   }
 }

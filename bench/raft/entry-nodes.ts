@@ -3,8 +3,8 @@ import type { RaftProcess } from '../../test/cluster/processes/raft-process.js'
 import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
 import { BytesClient } from '../client.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'
-import { loopText, median, medianOf, verdict } from './figures.js'
 import { Appender, type AppendLoad } from './replicated-appends.js'
+import { loopText, median, medianOf, targetText } from './stats.js'
 
 const APPEND = '/io.axoniq.axonserver.grpc.event.EventStore/AppendEvent'
 
@@ -32,9 +32,9 @@ export async function entryNodes(
       const results = { leader: [], follower: [], spread: [] } as Record<string, EntryResult[]>
       const leader = await processes.leader()
       const [follower] = processes.nodes.filter(node => node !== leader)
-      const places = { leader: [leader], follower: [follower!], spread: processes.nodes }
+      const targets = { leader: [leader], follower: [follower!], spread: processes.nodes }
       for (let round = 0; round <= load.rounds; round++)
-        for (const [name, nodes] of Object.entries(places)) {
+        for (const [name, nodes] of Object.entries(targets)) {
           const result = await through(nodes, leader, { ...load, inFlight }, processes.pids)
           // The first round is a JIT warm-up and is not counted.
           if (round > 0) results[name]!.push(result)
@@ -57,13 +57,13 @@ export function* entryLines({ inFlight, leader, follower, spread }: EntryRow): I
   yield `  through a follower: ${loopText(follower)}`
   yield `  through all three: ${loopText(spread)}`
   const p50 = follower.p50Ms / leader.p50Ms
-  yield `  ${verdict(p50 <= 1.5, `p50 ${p50.toFixed(2)}x, at most 1.5`)}`
+  yield `  ${targetText(p50 <= 1.5, `p50 ${p50.toFixed(2)}x, at most 1.5`)}`
   const cpu = follower.serverMicros / leader.serverMicros
-  yield `  ${verdict(cpu <= 1.3, `CPU ${cpu.toFixed(2)}x, at most 1.3`)}`
+  yield `  ${targetText(cpu <= 1.3, `CPU ${cpu.toFixed(2)}x, at most 1.3`)}`
   const share = follower.leaderMicros / leader.leaderMicros
-  yield `  ${verdict(share <= 0.8, `leader CPU ${share.toFixed(2)}x, at most 0.8`)}`
+  yield `  ${targetText(share <= 0.8, `leader CPU ${share.toFixed(2)}x, at most 0.8`)}`
   const rate = spread.perSecond / leader.perSecond
-  yield `  ${verdict(rate >= 0.9, `throughput over three nodes ${rate.toFixed(2)}x, at least 0.9`)}`
+  yield `  ${targetText(rate >= 0.9, `throughput over three nodes ${rate.toFixed(2)}x, at least 0.9`)}`
 }
 
 async function through(

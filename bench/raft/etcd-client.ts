@@ -49,7 +49,7 @@ export class EtcdClient {
       { endStream: false }
     )
     let status = 'no response'
-    const pieces: Buffer[] = []
+    const chunks: Buffer[] = []
     // A call that fails immediately has its status in the headers.
     call.on('response', headers => {
       status = String(headers['grpc-status'] ?? status)
@@ -57,10 +57,10 @@ export class EtcdClient {
     call.on('trailers', trailers => {
       status = `${trailers['grpc-status']} ${trailers['grpc-message'] ?? ''}`.trim()
     })
-    call.on('data', (piece: Buffer) => pieces.push(piece))
+    call.on('data', (chunk: Buffer) => chunks.push(chunk))
     call.on('error', () => {})
     call.on('close', () => {
-      if (status === '0') done(undefined, Buffer.concat(pieces).subarray(FRAME_HEADER_BYTES))
+      if (status === '0') done(undefined, Buffer.concat(chunks).subarray(FRAME_HEADER_BYTES))
       else done(new Error(`etcd call ${path} failed: ${status}`))
     })
     const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + request.length)

@@ -8,7 +8,7 @@ import { Appender } from './replicated-appends.js'
 const RETRY_MS = 20
 const ROUND_DEADLINE_MS = 30_000
 /** Pause between rounds, so that the group is stable before the next election. */
-const REST_MS = 1500
+const COOLDOWN_MS = 1500
 
 export interface FailoverResult {
   readonly rounds: number
@@ -74,7 +74,7 @@ export async function etcdFailover(
 async function measureRounds(rounds: number, round: () => Promise<number>): Promise<FailoverResult> {
   const times: number[] = []
   for (let i = 0; i < rounds; i++) {
-    await pause(REST_MS)
+    await pause(COOLDOWN_MS)
     times.push(await round())
   }
   times.sort((a, b) => a - b)
@@ -90,17 +90,17 @@ async function firstAcknowledged(attempts: readonly (() => Promise<boolean>)[]):
       () => settle(() => reject(new Error(`nothing was acknowledged within ${ROUND_DEADLINE_MS} ms`))),
       ROUND_DEADLINE_MS
     )
-    const asking = setInterval(askAll, RETRY_MS)
-    askAll()
+    const retries = setInterval(sendAll, RETRY_MS)
+    sendAll()
 
-    function askAll(): void {
+    function sendAll(): void {
       for (const attempt of attempts) {
         void attempt().then(isAcknowledged => isAcknowledged && settle(resolve))
       }
     }
     function settle(how: () => void): void {
       clearTimeout(deadline)
-      clearInterval(asking)
+      clearInterval(retries)
       how()
     }
   })

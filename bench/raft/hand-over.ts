@@ -2,8 +2,8 @@ import { ProbeError } from '../../test/cluster/processes/probe-client.js'
 import { ProbeCall } from '../../test/cluster/processes/probe-protocol.js'
 import type { RaftProcess } from '../../test/cluster/processes/raft-process.js'
 import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
-import { median } from './figures.js'
 import { Appender } from './replicated-appends.js'
+import { median } from './stats.js'
 
 const CLIENTS = 16
 const LOAD_MS = 1500

@@ -3,8 +3,8 @@ import { ClientProgram } from '../../test/support/client-program.js'
 import type { ClusterProcesses } from '../../test/support/cluster-processes.js'
 import { EventClient } from '../../test/support/event-client.js'
 import { javaProject } from '../../test/support/java-project.js'
-import { median, verdict } from './figures.js'
-import { FOUNDERS, startFounder, threeNodes } from './three-nodes.js'
+import { median, targetText } from './stats.js'
+import { INITIAL_NODES, startInitialNode, threeNodes } from './three-nodes.js'
 
 /** The application's two clients. One handles commands and appends events, and the other sends the commands. */
 const CLIENTS = ['aggregates', 'calling']
@@ -24,7 +24,7 @@ export async function javaClients(rounds: number): Promise<JavaClientsResult> {
   const application = new ClientProgram(
     javaApplication(
       classPath,
-      FOUNDERS.map(name => nodes.server(name).address)
+      INITIAL_NODES.map(name => nodes.server(name).address)
     )
   )
   const pausesMs: number[] = []
@@ -32,9 +32,9 @@ export async function javaClients(rounds: number): Promise<JavaClientsResult> {
     await application.printed('ready', 1, 60_000)
     for (let round = 0; round < rounds; round++) {
       const name = await nodeOf(nodes, CLIENTS[round % CLIENTS.length]!)
-      const other = FOUNDERS.find(one => one !== name)!
+      const other = INITIAL_NODES.find(one => one !== name)!
       pausesMs.push(await longestPause(nodes.server(other).address, () => nodes.kill(name)))
-      await startFounder(nodes, name)
+      await startInitialNode(nodes, name)
       await nodes.settled(name)
     }
   } finally {
@@ -47,11 +47,11 @@ export async function javaClients(rounds: number): Promise<JavaClientsResult> {
 export function* javaClientsLines({ pausesMs }: JavaClientsResult): Iterable<string> {
   const most = Math.max(...pausesMs)
   yield `kill -9 of a node with Axon Framework clients, time to their next event: median ${median(pausesMs).toFixed(0)} ms, at most ${most.toFixed(0)} (${pausesMs.length} rounds)`
-  yield `  ${verdict(most <= PAUSE_MS_MAX, `all within ${PAUSE_MS_MAX} ms`)}`
+  yield `  ${targetText(most <= PAUSE_MS_MAX, `all within ${PAUSE_MS_MAX} ms`)}`
 }
 
 async function nodeOf(nodes: ClusterProcesses, client: string): Promise<string> {
-  for (const name of FOUNDERS) if ((await nodes.clients(name)).includes(client)) return name
+  for (const name of INITIAL_NODES) if ((await nodes.clients(name)).includes(client)) return name
   throw new Error(`${client} is not connected to any node`)
 }
 

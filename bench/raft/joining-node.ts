@@ -6,9 +6,9 @@ import { type ClusterProcesses, until } from '../../test/support/cluster-process
 import { EventClient } from '../../test/support/event-client.js'
 import { BytesClient } from '../client.js'
 import { fill } from '../scenarios/append.js'
-import { verdict } from './figures.js'
+import { targetText } from './stats.js'
 import { steadyAppends } from './steady-appends.js'
-import { FOUNDERS, threeNodes } from './three-nodes.js'
+import { INITIAL_NODES, threeNodes } from './three-nodes.js'
 
 const JOIN_DEADLINE_MS = 600_000
 const P99_RATIO_MAX = 3
@@ -34,7 +34,7 @@ export interface JoinResult {
 /** Measures one node joining a cluster under load, and then another joining without load. */
 export async function joiningNode({ events, seconds }: JoinLoad): Promise<JoinResult> {
   const nodes = await threeNodes()
-  const clients = FOUNDERS.map(name => new BytesClient(nodes.server(name).address))
+  const clients = INITIAL_NODES.map(name => new BytesClient(nodes.server(name).address))
   try {
     await fill(clients, events)
     for (const name of ['node-4', 'node-5']) await nodes.start(name)
@@ -42,7 +42,7 @@ export async function joiningNode({ events, seconds }: JoinLoad): Promise<JoinRe
     const loaded = joined(nodes, 'node-4')
     const p99MeanwhileMs = await steadyAppends(clients, loaded)
     const loadedJoinMs = await loaded
-    const copyMs = syncedCopy(join(nodes.server(FOUNDERS[0]).directory, 'data', 'default'))
+    const copyMs = syncedCopy(join(nodes.server(INITIAL_NODES[0]).directory, 'data', 'default'))
     const joinMs = await joined(nodes, 'node-5')
     return { events, p99BeforeMs, p99MeanwhileMs, loadedJoinMs, joinMs, copyMs }
   } finally {
@@ -55,22 +55,22 @@ export function* joinLines(result: JoinResult): Iterable<string> {
   const { p99BeforeMs, p99MeanwhileMs, loadedJoinMs, joinMs, copyMs } = result
   yield `joining a three-node cluster with ${result.events.toLocaleString('en')} events under load: ${seconds(loadedJoinMs)}, append p99 ${p99BeforeMs.toFixed(1)} ms before and ${p99MeanwhileMs.toFixed(1)} ms during the join`
   const p99 = p99MeanwhileMs / p99BeforeMs
-  yield `  ${verdict(p99 <= P99_RATIO_MAX, `${p99.toFixed(2)}x, at most ${P99_RATIO_MAX}`)}`
+  yield `  ${targetText(p99 <= P99_RATIO_MAX, `${p99.toFixed(2)}x, at most ${P99_RATIO_MAX}`)}`
   yield `joining without load: ${seconds(joinMs)}; copying and fsyncing the files: ${seconds(copyMs)}`
-  const copies = joinMs / copyMs
-  yield `  ${verdict(copies <= COPY_RATIO_MAX, `${copies.toFixed(2)}x, at most ${COPY_RATIO_MAX}`)}`
+  const ratio = joinMs / copyMs
+  yield `  ${targetText(ratio <= COPY_RATIO_MAX, `${ratio.toFixed(2)}x, at most ${COPY_RATIO_MAX}`)}`
 }
 
 /** Joins a node, and returns the milliseconds until it is a member of `default` and has all acknowledged events. */
 async function joined(nodes: ClusterProcesses, name: string): Promise<number> {
-  const { internal } = await nodes.ports(FOUNDERS[0])
+  const { internal } = await nodes.ports(INITIAL_NODES[0])
   const startedMs = performance.now()
-  const answer = await fetch(`${nodes.server(name).url}/v1/cluster`, {
+  const response = await fetch(`${nodes.server(name).url}/v1/cluster`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify({ internalHostName: 'localhost', internalGrpcPort: internal })
   })
-  if (!answer.ok) throw new Error(`${name} failed to join: ${await answer.text()}`)
+  if (!response.ok) throw new Error(`${name} failed to join: ${await response.text()}`)
   const isMember = async () => {
     const found = (await nodes.contexts(name)).find(({ context }) => context === 'default')
     return found?.changePending === false && found.roles.some(({ node }) => node === name)

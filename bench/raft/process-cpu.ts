@@ -16,7 +16,7 @@ function cpuMicrosOf(pid: number): number {
 }
 
 /** Measures the CPU usage of idle processes, in milliseconds per second. */
-export async function cpuAtRest(pids: readonly number[], seconds: number): Promise<number> {
+export async function idleCpu(pids: readonly number[], seconds: number): Promise<number> {
   const before = cpuMicros(pids)
   await new Promise(resolve => setTimeout(resolve, seconds * 1000))
   return (cpuMicros(pids) - before) / 1000 / seconds

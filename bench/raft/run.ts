@@ -3,12 +3,12 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { cpus, loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
 import { calibrate } from '../scenarios/calibrate.js'
+import { benchmarks } from './benchmarks.js'
 import { findEtcd } from './etcd-binary.js'
-import { parts } from './parts.js'
 
 const { values } = parseArgs({
   options: {
-    only: { type: 'string', default: Object.keys(parts).join(',') },
+    only: { type: 'string', default: Object.keys(benchmarks).join(',') },
     seconds: { type: 'string', default: '5' },
     rounds: { type: 'string', default: '3' },
     failovers: { type: 'string', default: '20' },
@@ -24,20 +24,20 @@ const { values } = parseArgs({
 // Exits normally on a signal, so that the exit handlers stop the child processes.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
-const wanted = values.only.split(',')
-const unknown = wanted.filter(name => !(name in parts))
+const selected = values.only.split(',')
+const unknown = selected.filter(name => !(name in benchmarks))
 if (unknown.length > 0) {
-  console.error(`unknown benchmark: ${unknown.join(', ')}; available: ${Object.keys(parts).join(', ')}`)
+  console.error(`unknown benchmark: ${unknown.join(', ')}; available: ${Object.keys(benchmarks).join(', ')}`)
   process.exit(2)
 }
 const etcd = findEtcd(values.etcd, values['etcd-from-source'])
 console.log(typeof etcd === 'string' ? `without etcd: ${etcd}` : `etcd ${etcd.version}`)
-const figures: Record<string, unknown> = {}
+const results: Record<string, unknown> = {}
 try {
   const calibration = await calibrate({ seconds: 3, warmUpSeconds: 1 })
   for (const row of calibration) console.log(`calibration, ${row.case}: ${Math.round(row.perSecond)}/s`)
-  for (const name of wanted) {
-    figures[name] = await parts[name]!({
+  for (const name of selected) {
+    results[name] = await benchmarks[name]!({
       payloadBytes: Number(values.payload),
       seconds: Number(values.seconds),
       warmUpSeconds: 2,
@@ -69,7 +69,7 @@ function report(calibration: unknown): string {
     etcd: typeof etcd === 'string' ? etcd : etcd.version,
     payloadBytes: Number(values.payload),
     calibration,
-    figures
+    figures: results
   }
   return `${JSON.stringify(all, null, 2)}\n`
 }

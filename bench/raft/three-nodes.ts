@@ -1,13 +1,13 @@
 import { ClusterProcesses } from '../../test/support/cluster-processes.js'
 
-export const FOUNDERS = ['node-1', 'node-2', 'node-3'] as const
+export const INITIAL_NODES = ['node-1', 'node-2', 'node-3'] as const
 
 /** Starts three servers with default settings that share the context `default`. */
 export async function threeNodes(): Promise<ClusterProcesses> {
   const nodes = new ClusterProcesses()
   try {
-    await Promise.all(FOUNDERS.map(name => startFounder(nodes, name)))
-    for (const name of FOUNDERS) await nodes.settled(name)
+    await Promise.all(INITIAL_NODES.map(name => startInitialNode(nodes, name)))
+    for (const name of INITIAL_NODES) await nodes.settled(name)
     return nodes
   } catch (error) {
     await nodes.remove()
@@ -16,8 +16,8 @@ export async function threeNodes(): Promise<ClusterProcesses> {
 }
 
 /** Starts or restarts one of the initial nodes. */
-export async function startFounder(nodes: ClusterProcesses, name: string): Promise<void> {
-  const { internal } = await nodes.ports(FOUNDERS[0])
+export async function startInitialNode(nodes: ClusterProcesses, name: string): Promise<void> {
+  const { internal } = await nodes.ports(INITIAL_NODES[0])
   const properties = {
     'axoniq.axonserver.autocluster.first': `localhost:${internal}`,
     'axoniq.axonserver.autocluster.contexts': '_admin,default'

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
 import { TestAuthority } from '../../test/support/certificates.js'
 import type { LoopResult } from './closed-loop.js'
-import { loopText, medianOf } from './figures.js'
 import { type AppendLoad, replicatedAppends } from './replicated-appends.js'
+import { loopText, medianOf } from './stats.js'
 
 const CASES = [
   { inFlight: 1, eventsPerTransaction: 1 },

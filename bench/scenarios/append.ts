@@ -6,7 +6,7 @@ import { event } from '../messages.js'
 
 const APPEND = '/io.axoniq.axonserver.grpc.event.EventStore/AppendEvent'
 const EVENTS_PER_AGGREGATE = 100
-const EVENTS_PER_FILLING = 200
+const EVENTS_PER_FILL_BATCH = 200
 
 /** Measures transactions from the call to the acknowledgement. */
 export async function append(client: BytesClient, load: Omit<Load, 'inFlight'>): Promise<Row[]> {
@@ -33,9 +33,9 @@ export async function append(client: BytesClient, load: Omit<Load, 'inFlight'>):
 export async function fill(clients: readonly BytesClient[], events: number): Promise<void> {
   let left = events
   const appenders = Array.from({ length: 32 }, async (_, i) => {
-    const appender = new Appender(clients[i % clients.length]!, EVENTS_PER_FILLING)
+    const appender = new Appender(clients[i % clients.length]!, EVENTS_PER_FILL_BATCH)
     while (left > 0) {
-      left -= EVENTS_PER_FILLING
+      left -= EVENTS_PER_FILL_BATCH
       await appender.append()
     }
   })

@@ -29,7 +29,7 @@ export async function commands(
  * Like `commands`, with many clients that each send one command at a time. Commands that do not arrive together cost the server several
  * times as much.
  */
-export async function commandsOfMany(
+export async function commandsFromManyClients(
   connect: () => BytesClient,
   handler: BytesClient,
   load: Omit<Load, 'inFlight'>
@@ -64,7 +64,7 @@ export async function handleCommands(client: BytesClient): Promise<() => void> {
       const envelope = scanEnvelope(message, INSTRUCTION_ID_FIELD)
       if (envelope.field !== COMMAND_FIELD) return resolve()
       const { messageIdentifier } = scanCommand(message.subarray(envelope.start, envelope.end))
-      call.write(answer(messageIdentifier))
+      call.write(encodeResponse(messageIdentifier))
       if (++used % 1250 === 0) call.write(commandPermits(1250))
     })
   })
@@ -93,7 +93,7 @@ function fieldNumbers(): [number, number] {
   return [command[0]! >> 3, id[0]! >> 3]
 }
 
-function answer(requestIdentifier: string): Buffer {
+function encodeResponse(requestIdentifier: string): Buffer {
   const response = encodeMessage(CommandResponse, {
     messageIdentifier: randomUUID(),
     requestIdentifier,

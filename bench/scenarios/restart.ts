@@ -6,7 +6,7 @@ export async function timeRestart(cluster: ManyContexts, node: string) {
   await cluster.nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
   const beganMs = performance.now()
   const { pid } = await cluster.start(node)
-  const figures = { startMs: performance.now() - beganMs, cpuMs: cpuMicros([pid]) / 1000 }
+  const times = { startMs: performance.now() - beganMs, cpuMs: cpuMicros([pid]) / 1000 }
   await cluster.ready(node)
-  return figures
+  return times
 }

@@ -28,8 +28,8 @@ export async function plainCall(session: ClientHttp2Session, method: string, bod
   call.on('data', (chunk: Buffer) => chunks.push(chunk))
   await once(call.end(body), 'close')
   if (headers['grpc-status'] !== '0') throw new Error(`${method} failed: ${headers['grpc-message']}`)
-  const answer = Buffer.concat(chunks)
+  const response = Buffer.concat(chunks)
   let messages = 0
-  for (let at = 0; at < answer.length; at += PREFIX_BYTES + answer.readUInt32BE(at + 1)) messages++
+  for (let at = 0; at < response.length; at += PREFIX_BYTES + response.readUInt32BE(at + 1)) messages++
   return messages
 }

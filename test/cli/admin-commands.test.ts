@@ -33,7 +33,7 @@ async function startNodes(t: Test, ...names: string[]) {
   return { nodes, run, administration: nodes[0]!.administration }
 }
 
-const done = (printed: string | RegExp = '') => ({ exitCode: 0, printed, complaint: '' })
+const done = (stdout: string | RegExp = '') => ({ exitCode: 0, stdout, stderr: '' })
 
 t.test('a cluster can be formed, listed and shrunk as the manual describes', async t => {
   const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2', 'node-3')
@@ -44,7 +44,7 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
     ...done()
   })
   t.same(
-    (await run('cluster')).printed.split('\n').map(line => line.split(/ {2,}/)),
+    (await run('cluster')).stdout.split('\n').map(line => line.split(/ {2,}/)),
     [
       ['Name', 'Hostname', 'gRPC Port', 'HTTP Port Connected'],
       ...['node-1', 'node-2', 'node-3'].map(name => [name, `${name}.example.com`, '8124', '8024 *']),
@@ -56,7 +56,7 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
     done(/^default +node-1 +default +node-1\[PRIMARY\],node-2\[PRIMARY\],node-3/m)
   )
   const json = await run('contexts', '-o', 'json')
-  t.same(JSON.parse(json.printed), JSON.parse(JSON.stringify(administration.contexts())))
+  t.same(JSON.parse(json.stdout), JSON.parse(JSON.stringify(administration.contexts())))
   t.same(await run('unregister-node', '-n', 'node-2'), done())
   t.same(
     administration.nodes().map(({ name }) => name),
@@ -69,11 +69,11 @@ t.test('a degraded cluster lists the same nodes, and prints its findings to stan
   await run('init-cluster')
   await run('register-node', '-S', nodes[1]!.url, '-h', 'node-1')
   administration.connect('node-2', false)
-  const { printed, complaint, exitCode } = await run('cluster')
+  const { stdout, stderr, exitCode } = await run('cluster')
   t.equal(exitCode, 0)
-  t.match(printed, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
+  t.match(stdout, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
   t.match(
-    complaint,
+    stderr,
     /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2\.\n$/
   )
 })
@@ -120,7 +120,7 @@ t.test('context commands pass every option to the server', async t => {
   ]
   t.match(await run('register-context', '-c', 'orders', '-g', 'sales', ...options), {
     ...done(),
-    complaint: /stored, but currently ignored: x, y, z/
+    stderr: /stored, but currently ignored: x, y, z/
   })
   const orders = () => administration.contexts().find(({ context }) => context === 'orders')
   const roles = [
@@ -140,7 +140,7 @@ t.test('context commands pass every option to the server', async t => {
   t.same(await run('register-context', '-c', 'plain'), done())
   t.match(await run('update-context', '-c', 'orders', '-prop', 'x=2'), {
     ...done(),
-    complaint: /currently ignored: x/
+    stderr: /currently ignored: x/
   })
   t.match(orders(), { metaData: { x: '2', y: 'a=b' } })
   t.match(
@@ -187,16 +187,16 @@ t.test('a failed command prints the URL and the reason, and exits with the HTTP 
   const { url } = nodes[0]!
   t.match(await run('delete-context', '-c', 'no'), {
     exitCode: 148,
-    printed: '',
-    complaint: `Error processing command 'delete-context' on '${url}/v1/context/no': HTTP/1.1 404 Not Found - [AXONIQ-1302] `
+    stdout: '',
+    stderr: `Error processing command 'delete-context' on '${url}/v1/context/no': HTTP/1.1 404 Not Found - [AXONIQ-1302] `
   })
   t.match(await run('add-node-to-context', '-c', 'default', '-n', 'node-1', '-r', 'KING'), {
     exitCode: 144,
-    complaint: /400 Bad Request - \[AXONIQ-2510\] Unknown role KING/
+    stderr: /400 Bad Request - \[AXONIQ-2510\] Unknown role KING/
   })
-  t.match(await run('update-license', '-f', 'nowhere'), { exitCode: 148, complaint: /nowhere: ENOENT/ })
-  const before = administration.asked.length
-  for (const [args, complaint] of [
+  t.match(await run('update-license', '-f', 'nowhere'), { exitCode: 148, stderr: /nowhere: ENOENT/ })
+  const before = administration.requests.length
+  for (const [args, stderr] of [
     [['register-node'], /'register-node': required option '-h, --internal-host <host>' not specified/],
     [['register-node', '-h', 'a', '-c', 'b', '--no-contexts'], /are mutually exclusive/],
     [['register-node', '-h', 'a', '-p', 'x'], /"x" is not a valid port number/],
@@ -207,8 +207,8 @@ t.test('a failed command prints the URL and the reason, and exits with the HTTP 
     [['cluster', '-S', 'http://127.0.0.1:1'], /cannot connect to http:\/\/127\.0\.0\.1:1 /],
     [['cluster', '-S', `${url}/nowhere`], /404 Not Found/]
   ] as const)
-    t.match(await run(...args), { exitCode: 1, complaint }, args.join(' '))
-  t.equal(administration.asked.length, before, 'no request was sent')
+    t.match(await run(...args), { exitCode: 1, stderr }, args.join(' '))
+  t.equal(administration.requests.length, before, 'no request was sent')
 })
 
 t.test('a command sends the given token, or else the one from the server’s token file', async t => {
@@ -233,7 +233,7 @@ t.test('a command sends the given token, or else the one from the server’s tok
   t.equal(await token(repository), undefined)
   t.match(seen.at(-1), { path: '/prefix/v1/public/context', accept: 'application/json' })
   t.match(await myelin(repository, 'cluster', '-S', url.replace('prefix', 'closed')), {
-    complaint: /401 Unauthorized .*Pass a token with -t, or run the command on the node's machine/
+    stderr: /401 Unauthorized .*Pass a token with -t, or run the command on the node's machine/
   })
   t.match(await myelin(withFile, 'update-license', '-f', 'a.license', '-S', url), done())
   t.match(seen.at(-1), {

@@ -9,8 +9,8 @@ t.test('myelin certs creates a CA and certificates for nodes and clients', async
   const made = await myelin(directory, 'certs', 'node-1.example.com,10.0.0.1', 'node-2', '--client', 'orders')
   t.match(made, {
     exitCode: 0,
-    complaint: '',
-    printed: /cert-chain-file=certs[\\/]node-1\.example\.com\.pem/
+    stderr: '',
+    stdout: /cert-chain-file=certs[\\/]node-1\.example\.com\.pem/
   })
   const files = ['ca', 'node-1.example.com', 'node-2', 'orders'].flatMap(name => [
     `${name}.key`,
@@ -28,8 +28,8 @@ t.test('myelin certs creates a CA and certificates for nodes and clients', async
   t.equal(statSync(join(directory, 'certs', 'ca.key')).mode & 0o777, 0o600)
 
   const again = await myelin(directory, 'certs', 'node-2')
-  t.match(again, { exitCode: 0, printed: /^Authority: certs.ca\.pem\n/ })
+  t.match(again, { exitCode: 0, stdout: /^Authority: certs.ca\.pem\n/ })
   t.equal(read('ca').serialNumber, authority.serialNumber, 'the existing CA is reused')
   t.ok(read('node-2').checkIssued(authority))
-  t.match(await myelin(directory, 'certs', '--days', 'many'), { exitCode: 1, complaint: /--days is "many"/ })
+  t.match(await myelin(directory, 'certs', '--days', 'many'), { exitCode: 1, stderr: /--days is "many"/ })
 })

@@ -46,11 +46,11 @@ t.test(
     const status = await myelin(server.directory, 'status', '-S', url)
     t.match(status, {
       exitCode: 1,
-      printed:
+      stdout:
         /^WARNING - The HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/s
     })
     t.match(
-      status.printed,
+      status.stdout,
       /The internal port accepts peers without a certificate.*internal-client-auth=require/s
     )
     const health = await fetch(`${url}/actuator/health`)
@@ -71,8 +71,8 @@ t.test('config check rejects a protection whose plugin is not loaded', async t =
     const check = (isOn: boolean) =>
       myelin(directory, 'config', 'check', `--myelin.plugins=-${plugin}`, `--${property}=${isOn}`)
     const refused = await check(true)
-    t.match(refused, { exitCode: 1, printed: problem })
-    t.match(refused.printed, /^1 error, 0 warnings/m)
+    t.match(refused, { exitCode: 1, stdout: problem })
+    t.match(refused.stdout, /^1 error, 0 warnings/m)
     t.equal((await check(false)).exitCode, 0)
   }
 })

@@ -71,9 +71,9 @@ for (const { hostname, written, skip } of [
       myelin(b.directory, 'register-node', '-S', `HTTP://${written}:${b.httpPort}`, ...args)
     t.match(await register('-h', `${written}:1`, '-p', '2'), {
       exitCode: 1,
-      complaint: /use only one of them/
+      stderr: /use only one of them/
     })
-    t.same(await register('-h', written, '-p', `${internal}`), { exitCode: 0, printed: '', complaint: '' })
+    t.same(await register('-h', written, '-p', `${internal}`), { exitCode: 0, stdout: '', stderr: '' })
     await nodes.settled('b')
   })
 }

@@ -5,7 +5,7 @@ import { decodeMessage } from '../../src/wire/index.js'
 import { source } from '../eventstore/dcb/dcb-fixture.js'
 import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
-import { becomes } from '../support/repeated.js'
+import { becomes } from '../support/retry.js'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 

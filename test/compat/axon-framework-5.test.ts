@@ -72,7 +72,7 @@ async function startEnrolments(t: Test, serverLists: readonly string[]) {
   let sentCount = 0
   const send = async (line: 'enrol' | 'stop') => {
     sentCount++
-    for (const program of programs) program.tell(line)
+    for (const program of programs) program.send(line)
     await Promise.all(programs.map(program => program.printed('done', sentCount, 150_000)))
   }
   const check = async () => {

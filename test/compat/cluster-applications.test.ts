@@ -44,7 +44,7 @@ t.test(
     let comparisons = 0
     const compare = async (happened: string) => {
       comparisons++
-      for (const { program } of programs) program.tell(happened)
+      for (const { program } of programs) program.send(happened)
       await Promise.all(programs.map(({ program }) => program.printed('checked', comparisons, 120_000)))
     }
     for (const name of seats) {

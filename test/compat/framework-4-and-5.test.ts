@@ -119,7 +119,7 @@ function startCounterApplication(
   const work = async () => {
     for (let sentCount = 0; !isStopped; await program.printed('done', sentCount, DEADLINE_MS))
       for (const counter of [...counters, ...counters])
-        program.tell(`${counter} ${counter}/${name}/${sentCount++}`)
+        program.send(`${counter} ${counter}/${name}/${sentCount++}`)
   }
   const working = work()
   t.teardown(() => {

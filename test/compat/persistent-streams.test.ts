@@ -66,10 +66,10 @@ t.test(
     queriedNode = NODES.find(name => name !== leader)!
     await waitForProgress('killing the leader', 'a,c')
     const acknowledgedRounds = writer.rounds
-    first.tell('resize')
+    first.send('resize')
     await waitForProgress('the resize', 'a,c', 8)
     t.equal(handledIn(file, 'REPLAY').counts.events, 0)
-    first.tell('reset')
+    first.send('reset')
     await first.printed('reset done', 1, DEADLINE_MS)
     await waitForProgress('the reset', 'a,c', 8)
 

@@ -11,7 +11,7 @@ import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { type FileSystem, Journal, type KeyValueStore } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
-import { loneCluster } from '../support/lone-cluster.js'
+import { singleNodeCluster } from '../support/single-node-cluster.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
 
 export interface StoreFixtureOptions {
@@ -84,7 +84,7 @@ export class StoreFixture {
         onFatal: fatal
       }
     )
-    const { cluster, administration } = loneCluster({
+    const { cluster, administration } = singleNodeCluster({
       node: 'node-1',
       eventStore: this.eventStore,
       consensus: sequencer,

@@ -57,7 +57,7 @@ function save(title: string): string {
 
 async function outputOf(line: string): Promise<string> {
   const [program, ...args] = line.split(' ')
-  if (program === 'myelin') return (await myelin(directory, ...args)).printed.trim()
+  if (program === 'myelin') return (await myelin(directory, ...args)).stdout.trim()
   const headers = Object.fromEntries([...line.matchAll(/-H '(.*?): (.*?)'/g)].map(match => match.slice(1)))
   return (await fetch(`http://${args.at(-1)}`, { headers })).text()
 }
@@ -135,12 +135,12 @@ t.test('the recipe for a command works, and a broken command does not affect the
   writeFileSync(join(directory, 'moon-command.mjs'), 'throw new Error("eclipse")')
   t.match(await myelin(directory, 'help'), {
     exitCode: 0,
-    printed: /Plugins:\n +moon +provided by/,
-    complaint: /^$/
+    stdout: /Plugins:\n +moon +provided by/,
+    stderr: /^$/
   })
   t.match(await myelin(directory, 'moon'), {
     exitCode: 1,
-    complaint: /Cannot load the command moon from plugin .*: eclipse/
+    stderr: /Cannot load the command moon from plugin .*: eclipse/
   })
 })
 

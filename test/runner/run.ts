@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism, constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { endWithThisProcess } from '../support/process-guard.js'
+import { killOnExit } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
 import { isSlow, RUN_ALONE, runsInBackground } from './slow-files.js'
@@ -74,7 +74,7 @@ async function run(file: string): Promise<Report> {
     timeout: (timeoutSeconds + 30) * 1000,
     killSignal: 'SIGKILL'
   })
-  endWithThisProcess(child)
+  killOnExit(child)
   if (runsInBackground(file)) lowerPriority(child.pid!)
   let [output, errors] = ['', '']
   child.stdout.setEncoding('utf8').on('data', text => (output += text))

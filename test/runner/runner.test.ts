@@ -35,8 +35,8 @@ t.test('the file lists contain only paths that exist', async t => {
 t.test('a guarded process exits when its test is killed', { timeout: 60_000 }, async t => {
   const program = `
     import { spawn } from 'node:child_process'
-    import { endWithThisProcess } from ${JSON.stringify(new URL('../support/process-guard.js', import.meta.url))}
-    endWithThisProcess(spawn('sleep', ['120'], { detached: true, stdio: 'inherit' }))
+    import { killOnExit } from ${JSON.stringify(new URL('../support/process-guard.js', import.meta.url))}
+    killOnExit(spawn('sleep', ['120'], { detached: true, stdio: 'inherit' }))
     process.kill(process.pid, 'SIGKILL')`
   const test = spawn(process.execPath, ['--input-type=module', '--eval', program])
   // The pipes close only once `sleep` has exited too.

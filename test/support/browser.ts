@@ -43,12 +43,13 @@ export class Tab {
   }
 
   /** Waits for a text to appear. On timeout, rejects with what the page shows instead. */
-  async shows(wanted: string | RegExp): Promise<void> {
-    const matches = (text: string) => (typeof wanted === 'string' ? text.includes(wanted) : wanted.test(text))
+  async shows(expected: string | RegExp): Promise<void> {
+    const matches = (text: string) =>
+      typeof expected === 'string' ? text.includes(expected) : expected.test(text)
     await until('the page shows the text', async () => matches(await this.text()), DEADLINE_MS).catch(
       async () => {
         throw new Error(
-          `The page does not show ${wanted}. It shows: ${(await this.text()).slice(0, 3000)} ${this.errors}`
+          `The page does not show ${expected}. It shows: ${(await this.text()).slice(0, 3000)} ${this.errors}`
         )
       }
     )
@@ -91,7 +92,7 @@ export class Tab {
    * Returns the serious accessibility violations that axe-core finds in the light and dark themes, and any horizontal overflow at the width
    * of a phone or of 400% zoom.
    */
-  async barriers(): Promise<string[]> {
+  async accessibilityViolations(): Promise<string[]> {
     const { page } = this
     const size = page.viewportSize()!
     const found: string[] = []

@@ -31,7 +31,7 @@ export function missingProgram(...programs: readonly string[]): string | undefin
   return `not run: this test needs ${missing.join(', ')}`
 }
 
-export interface Finished {
+export interface ProgramResult {
   readonly code: number | null
   readonly output: string
 }
@@ -45,7 +45,7 @@ export function run(
     readonly deadlineMs: number
     readonly onOutput?: (text: string) => void
   }
-): Promise<Finished> {
+): Promise<ProgramResult> {
   return new Promise((resolve, reject) => {
     const [file, ...args] = command
     const child = spawn(file!, args, {
@@ -68,7 +68,7 @@ export function run(
 }
 
 /** Turns the `ok -` and `not ok -` lines of a client program into assertions of the test. */
-export function reportChecks(t: Test, finished: Finished, expectedCount: number): void {
+export function reportChecks(t: Test, finished: ProgramResult, expectedCount: number): void {
   const lines = finished.output.split('\n').filter(line => /^(not )?ok - /.test(line))
   for (const line of lines) {
     if (line.startsWith('ok')) t.pass(line.slice('ok - '.length))

@@ -1,5 +1,5 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import type { Finished } from './client-checks.js'
+import type { ProgramResult } from './client-checks.js'
 
 /** A client program that keeps running while a test stops and kills servers. It responds to lines on its standard input. */
 export class ClientProgram {
@@ -29,12 +29,12 @@ export class ClientProgram {
     }
   }
 
-  tell(line: string): void {
+  send(line: string): void {
     this.#child.stdin.write(`${line}\n`)
   }
 
   /** Closes the program's standard input and waits for it to exit. Kills it after the deadline. */
-  async end(deadlineMs: number): Promise<Finished> {
+  async end(deadlineMs: number): Promise<ProgramResult> {
     this.#child.stdin.end()
     const timer = setTimeout(() => this.kill(), deadlineMs)
     const code = await this.#ended

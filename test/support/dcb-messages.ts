@@ -9,7 +9,7 @@ import {
 import { encodeMessage } from '../../src/wire/index.js'
 
 /** A DCB criterion, with tags written as `key=value`. */
-export interface Wanted {
+export interface PlainCriterion {
   readonly tags?: readonly string[]
   readonly names?: readonly string[]
 }
@@ -24,7 +24,7 @@ export interface PlainEvent {
 
 export interface PlainSelection {
   readonly from: number
-  readonly criteria: readonly Wanted[]
+  readonly criteria: readonly PlainCriterion[]
 }
 
 export function tagText({ key, value }: Tag): string {
@@ -59,6 +59,6 @@ function tagOf(text: string): Tag {
   return { key: Buffer.from(key), value: Buffer.from(value) }
 }
 
-function criterionOf({ tags = [], names = [] }: Wanted): Criterion {
+function criterionOf({ tags = [], names = [] }: PlainCriterion): Criterion {
   return { tagsAndNames: { name: [...names], tag: tags.map(tagOf) } }
 }

@@ -99,7 +99,7 @@ export class EventClient {
 
   /** Calls a server-streaming method of the event store, and resolves with all responses. */
   serverStream(method: string, request: Buffer): Promise<Buffer[]> {
-    const answers: Buffer[] = []
+    const responses: Buffer[] = []
     return new Promise((resolve, reject) => {
       const call = this.#client.makeServerStreamRequest<Buffer, Buffer>(
         `${SERVICE}/${method}`,
@@ -110,8 +110,8 @@ export class EventClient {
         { deadline: Date.now() + 30_000 }
       )
       call.on('error', reject)
-      call.on('data', (answer: Buffer) => answers.push(answer))
-      call.on('end', () => resolve(answers))
+      call.on('data', (response: Buffer) => responses.push(response))
+      call.on('end', () => resolve(responses))
     })
   }
 

@@ -163,7 +163,7 @@ export class MemoryPipe {
     const there = this.#reader(() => this.served)
     const back = this.#reader(() => this.calls)
     const link = (reader: FrameReader, sender: () => Channel) => ({
-      write: (parts: readonly Buffer[]) => this.#carry(parts, reader, sender)
+      write: (buffers: readonly Buffer[]) => this.#carry(buffers, reader, sender)
     })
     this.calls = new OutboundCalls(
       link(there, () => this.calls),
@@ -191,8 +191,8 @@ export class MemoryPipe {
     return new FrameReader((bytes, start, end) => channel().onFrame(openFrame(bytes, start, end)))
   }
 
-  #carry(parts: readonly Buffer[], reader: FrameReader, sender: () => Channel): boolean {
-    const bytes = Buffer.concat(parts)
+  #carry(buffers: readonly Buffer[], reader: FrameReader, sender: () => Channel): boolean {
+    const bytes = Buffer.concat(buffers)
     if (sender() === this.calls) this.writes++
     const isBehind = bytes.length > FLIGHT_BYTES_MAX || this.isStuck
     const arrive = () => {

@@ -45,7 +45,7 @@ export class Manual {
   }
 
   /** The commands that have not run yet. A test should finish by asserting that there are none. */
-  get left(): string[] {
+  get remaining(): string[] {
     return this.#steps.map(({ command }) => command)
   }
 

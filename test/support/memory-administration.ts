@@ -51,13 +51,13 @@ export class MemoryAdministration implements Administration {
   #cluster: Cluster | undefined
   readonly #listeners = new Set<() => void>()
   readonly #lags = new Map<string, Partial<FollowerStatus>>()
-  readonly #judge = new HealthEvaluator()
+  readonly #evaluator = new HealthEvaluator()
   /** Why this node, which should join a cluster automatically, has not joined one yet. */
   notJoined: string | undefined
   /** For each removal, whether it requested that the event store be preserved. */
   readonly preserved: boolean[] = []
   /** Requests that this node has received, for assertions. */
-  readonly asked: unknown[] = []
+  readonly requests: unknown[] = []
 
   /** `network` holds the nodes that can reach each other, keyed by their internal `host:port`. */
   constructor(
@@ -79,7 +79,7 @@ export class MemoryAdministration implements Administration {
   }
 
   async initialise(contexts: readonly string[]): Promise<void> {
-    this.asked.push({ initialise: contexts })
+    this.requests.push({ initialise: contexts })
     if (this.#cluster !== undefined) return
     for (const name of contexts) checkName(name)
     this.#enter(new Cluster())
@@ -89,7 +89,7 @@ export class MemoryAdministration implements Administration {
   }
 
   async join(request: JoinOptions): Promise<void> {
-    this.asked.push({ join: request })
+    this.requests.push({ join: request })
     const { first, contexts } = request
     const there = this.network.get(`${first.host}:${first.port}`)
     if (there === undefined) fail('AXONIQ-2501', `No node responds at ${first.host}:${first.port}`)
@@ -147,7 +147,7 @@ export class MemoryAdministration implements Administration {
   }
 
   async createContext(request: CreateContextOptions): Promise<void> {
-    this.asked.push({ createContext: request })
+    this.requests.push({ createContext: request })
     const { context, replicationGroup: group = context, roles, metaData = {} } = request
     const { contexts, groups } = this.#inCluster()
     checkName(context)
@@ -161,7 +161,7 @@ export class MemoryAdministration implements Administration {
 
   async convertContext(name: string): Promise<void> {
     this.#context(name)
-    this.asked.push({ convertContext: name })
+    this.requests.push({ convertContext: name })
   }
 
   async updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void> {
@@ -180,7 +180,7 @@ export class MemoryAdministration implements Administration {
 
   async purgeContext(name: string): Promise<void> {
     this.#context(name)
-    this.asked.push({ purgeContext: name })
+    this.requests.push({ purgeContext: name })
   }
 
   nodes(): readonly NodeInfo[] {
@@ -244,7 +244,7 @@ export class MemoryAdministration implements Administration {
   }
 
   health(isVisible?: (context: string) => boolean): HealthReport {
-    return this.#judge.evaluate(this.#facts(), this.clock.now(), isVisible)
+    return this.#evaluator.evaluate(this.#facts(), this.clock.now(), isVisible)
   }
 
   #facts(): ClusterFacts {

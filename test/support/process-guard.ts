@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
  * Kills the process group of a detached child when this process exits. Exit handlers do not run after SIGKILL, so a shell waits for EOF on
  * a pipe instead.
  */
-export function endWithThisProcess(child: ChildProcess): void {
+export function killOnExit(child: ChildProcess): void {
   if (child.pid === undefined || process.platform === 'win32') return
   const guard = spawn('/bin/sh', ['-c', `read dismissed || kill -s KILL -- -${child.pid}`], {
     stdio: ['pipe', 'ignore', 'ignore'],

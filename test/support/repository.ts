@@ -7,10 +7,10 @@ export const repository =
   findRepository(dirname(fileURLToPath(import.meta.url))) ?? findRepository(process.cwd())!
 
 function findRepository(start: string): string | undefined {
-  for (let folder = start; ; folder = dirname(folder)) {
-    const file = join(folder, 'package.json')
+  for (let directory = start; ; directory = dirname(directory)) {
+    const file = join(directory, 'package.json')
     if (existsSync(file) && (JSON.parse(readFileSync(file, 'utf8')) as { name?: string }).name === 'myelin')
-      return folder
-    if (dirname(folder) === folder) return undefined
+      return directory
+    if (dirname(directory) === directory) return undefined
   }
 }

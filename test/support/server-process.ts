@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { endWithThisProcess } from './process-guard.js'
+import { killOnExit } from './process-guard.js'
 import { shippedServer } from './shipped-server.js'
 
 export interface ServerProcessOptions {
@@ -95,7 +95,7 @@ export class ServerProcess {
       // Uses a separate process group, so that a wrapper such as strace is stopped together with the server.
       detached: true
     })
-    endWithThisProcess(child)
+    killOnExit(child)
     return new ServerProcess(directory, child)
   }
 

@@ -71,7 +71,7 @@ export class StreamClient {
     this.#lastTokens.clear()
   }
 
-  letGo(): void {
+  releaseClosed(): void {
     for (const segment of this.closed.splice(0)) this.acknowledge(segment, WORK_DONE)
   }
 

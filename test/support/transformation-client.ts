@@ -38,10 +38,10 @@ export class TransformationClient {
   }
 
   async start(description: string): Promise<string> {
-    const [answer] = await this.call('StartTransformation', [
+    const [response] = await this.call('StartTransformation', [
       encodeMessage(StartTransformationRequest, { description })
     ])
-    return decodeMessage(TransformationId, answer!).id
+    return decodeMessage(TransformationId, response!).id
   }
 
   async newest(): Promise<Transformation | undefined> {
@@ -76,13 +76,13 @@ export class TransformationClient {
     service = 'EventTransformationService'
   ): Promise<Buffer[]> {
     const call = this.#open(`${service}/${method}`)
-    const answers: Buffer[] = []
+    const responses: Buffer[] = []
     Readable.from(requests).pipe(call as Writable)
     return new Promise((resolve, reject) =>
       call
-        .on('data', answer => answers.push(answer))
+        .on('data', response => responses.push(response))
         .on('error', reject)
-        .on('end', () => resolve(answers))
+        .on('end', () => resolve(responses))
     )
   }
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePorts } from '../../support/free-ports.js'
-import { endWithThisProcess } from '../../support/process-guard.js'
+import { killOnExit } from '../../support/process-guard.js'
 import { repository } from '../../support/repository.js'
 import type { BareNodeOptions } from './bare-node.js'
 import { ProbeClient } from './probe-client.js'
@@ -92,7 +92,7 @@ export class BareNodes {
       // Create a process group, so that one signal kills both the wrapper command and the node.
       detached: true
     })
-    endWithThisProcess(child)
+    killOnExit(child)
     this.#children.push(child)
     const port = await portOf(child)
     return { name: options.name, child, probe: await ProbeClient.connect(port) }

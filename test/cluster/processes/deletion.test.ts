@@ -79,7 +79,7 @@ t.test(
     await moreEvents()
     isOver = true
     await writing
-    t.same(manual.left, [])
+    t.same(manual.remaining, [])
 
     const count = (await eventually(() => writer.lastToken())) + 1
     const history = await eventually(() => writer.read(count))

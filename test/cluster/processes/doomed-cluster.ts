@@ -124,7 +124,7 @@ export class DoomedCluster {
       STREAM_POSITION + 1,
       'the persistent stream resumes at its stored position'
     )
-    this.t.same(this.manual.left, [], 'every command was run')
+    this.t.same(this.manual.remaining, [], 'every command was run')
   }
 
   async #eventsOf(name: string) {
@@ -149,7 +149,7 @@ export class DoomedCluster {
           'projection',
           streamProperties()
         )
-      stream.letGo()
+      stream.releaseClosed()
       if (!stream.tokens.includes(STREAM_POSITION + 1)) return false
       stream.acknowledge(0, STREAM_POSITION)
       return (await this.get('/v1/persistent-streams')).includes(`"position":${STREAM_POSITION}`)

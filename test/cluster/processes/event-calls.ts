@@ -1,5 +1,5 @@
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
-import type { Entry } from '../../../bench/client.js'
+import type { Credentials } from '../../../bench/client.js'
 import { Event, EventWithToken, GetEventsRequest, TrackingToken } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import type { LoggedValue } from '../../simulation/history/operation.js'
@@ -30,7 +30,7 @@ export class EventCalls {
   readonly #client: Client
   #metadata = new Metadata()
 
-  constructor(address: string, { channel, token }: Entry = {}) {
+  constructor(address: string, { channel, token }: Credentials = {}) {
     if (token !== undefined) this.#metadata.set('AxonIQ-Access-Token', token)
     this.#client = new Client(address, channel ?? credentials.createInsecure(), {
       'grpc.use_local_subchannel_pool': 1,

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 
 /** Follows the Axon Server manual sentence by sentence. The assertion messages quote it. */
 t.test(

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 
 t.test('nodes can get new names and ports, either one while the others run or all at once', async t => {
   const nodes = new ClusterProcesses()

@@ -36,7 +36,7 @@ t.test('the documented commands form, grow and shrink a cluster', async t => {
   await manual.runNext({ eventually: true })
   await until('node-4 has left', async () => (await roles()) === 'PRIMARY')
   await manual.runNext({ eventually: true })
-  t.same(manual.left, [], 'every command was run')
+  t.same(manual.remaining, [], 'every command was run')
 })
 
 t.test('the documented template forms a cluster, and the documented recovery.json moves it', async t => {
@@ -84,5 +84,5 @@ t.test('the documented template forms a cluster, and the documented recovery.jso
   ])
   for (const server of moved) await server.waitFor(/all nodes have moved/, 60_000)
   t.match(await exportWith(/shop.*east-1/s), /first: 127.0.0.1/)
-  t.same(manual.left, [], 'every command was run')
+  t.same(manual.remaining, [], 'every command was run')
 })

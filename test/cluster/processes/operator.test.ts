@@ -33,9 +33,9 @@ t.test('an operator can form a three-node cluster with the CLI and monitor its s
   })
   const [first, second, third] = nodes as [ServerProcess, ServerProcess, ServerProcess]
   const run = async (node: ServerProcess, ...args: string[]) => {
-    const { exitCode, printed, complaint } = await myelin(node.directory, ...args, '-S', node.url)
-    t.same([exitCode, complaint], [0, ''], args.join(' '))
-    return printed
+    const { exitCode, stdout, stderr } = await myelin(node.directory, ...args, '-S', node.url)
+    t.same([exitCode, stderr], [0, ''], args.join(' '))
+    return stdout
   }
   const health = async (node: ServerProcess, component: string) =>
     (await call(`${node.url}/actuator/health/${component}`)).body as { status: string; details: object }
@@ -106,7 +106,7 @@ t.test('an operator can form a three-node cluster with the CLI and monitor its s
     async () => (await health(first, 'cluster')).status === 'UP'
   )
   await eventually('the cluster command no longer lists node-3', async () => {
-    const { exitCode, printed } = await myelin(first.directory, 'cluster', '-S', first.url)
-    return exitCode === 0 && !printed.includes('node-3')
+    const { exitCode, stdout } = await myelin(first.directory, 'cluster', '-S', first.url)
+    return exitCode === 0 && !stdout.includes('node-3')
   })
 })

@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Entry } from '../../../bench/client.js'
+import type { Credentials } from '../../../bench/client.js'
 import { AdminClient } from '../../../src/cli/commands/admin/admin-client.js'
 import type { GroupStatus } from '../../../src/consensus/index.js'
 import { ServerProcess } from '../../support/server-process.js'
@@ -73,7 +73,7 @@ export class RaftProcess {
   }
 
   /** The channel credentials and token that a client needs to connect. */
-  get entry(): Entry {
+  get entry(): Credentials {
     return this.options.security?.client ?? {}
   }
 

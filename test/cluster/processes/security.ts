@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
-import type { Entry } from '../../../bench/client.js'
+import type { Credentials } from '../../../bench/client.js'
 import type { AdminClientOptions } from '../../../src/cli/commands/admin/admin-client.js'
 import { TestAuthority } from '../../support/certificates.js'
 
@@ -17,7 +17,7 @@ export class Security {
   readonly #authority = new TestAuthority(this.#folder)
   /** Shared by all nodes, because they run on the same host. */
   readonly properties: Readonly<Record<string, string>>
-  readonly client: Entry
+  readonly client: Credentials
   readonly operator: Pick<AdminClientOptions, 'tls' | 'token'>
 
   constructor() {

@@ -6,7 +6,7 @@ import { TestAuthority } from '../../support/certificates.js'
 import { run } from '../../support/client-checks.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 import { shippedServer } from '../../support/shipped-server.js'
 
 t.test(

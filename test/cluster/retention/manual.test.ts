@@ -4,7 +4,7 @@ import t from 'tap'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { Manual } from '../../support/manual.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import { EventCalls } from '../processes/event-calls.js'
 import { History } from '../processes/history.js'
 import { HistoryClients } from '../processes/history-clients.js'
@@ -133,7 +133,7 @@ t.test(
       /firstEvent/.test(await get('node-1', '/actuator/health/retention'))
     )
     await backUp('cut')
-    t.same(manual.left, [])
+    t.same(manual.remaining, [])
     for (const name of PRIMARIES) await nodes.kill(name)
 
     t.match(await restore('cut'), { exitCode: 1, errors: /default starts at token \d+.*--yes/ })

@@ -7,7 +7,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { filesWith } from '../../support/files-with.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 import { autocluster, NODES, waitUntilFormed } from '../../upgrade/last-release.js'
 

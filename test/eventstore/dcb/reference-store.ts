@@ -8,7 +8,7 @@ import {
 import { iterateEvents } from '../../../src/storage/index.js'
 import { AddTagsRequest, ConsistencyCondition, TaggedEvent } from '../../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../../src/wire/index.js'
-import { type PlainSelection, tagText, type Wanted } from '../../support/dcb-messages.js'
+import { type PlainCriterion, type PlainSelection, tagText } from '../../support/dcb-messages.js'
 
 /** A reference model of a DCB context. It has no index and no two-phase check, and scans all events for every request. */
 export class ReferenceStore {
@@ -17,7 +17,7 @@ export class ReferenceStore {
   /** Returns the tokens of the matching events. */
   select({ from, criteria }: PlainSelection): number[] {
     return this.events.flatMap((event, token) => {
-      const meets = ({ tags = [], names = [] }: Wanted) =>
+      const meets = ({ tags = [], names = [] }: PlainCriterion) =>
         tags.every(tag => event.tags.has(tag)) && (names.length === 0 || names.includes(event.name))
       return token >= from && (criteria.length === 0 || criteria.some(meets)) ? [token] : []
     })

@@ -51,7 +51,7 @@ t.test('a segment is reassigned when its client releases it, or after a timeout'
   const second = await fixture.connect()
   t.same([first.closed, [...second.segments]], [[2, 3], []])
   first.closed.pop()
-  first.letGo()
+  first.releaseClosed()
   await fixture.pass(9999)
   t.same([...second.segments], [2])
   await fixture.pass(1)
@@ -92,7 +92,7 @@ t.test('segments are assigned evenly, and only those of a joining or leaving cli
 t.test('a client that stops reading receives one batch and does not block other clients', async t => {
   const fixture = await StreamFixture.open({ segments: 2 })
   const [stalled, other] = await Promise.all([fixture.connect(), fixture.connect()])
-  stalled.letGo()
+  stalled.releaseClosed()
   stalled.call.isReading = false
   await fixture.append(3000)
   const { length } = other.events
@@ -155,7 +155,7 @@ t.test('the service creates a stream once, and stores the last acknowledgements 
   const leaving = service.leave!(10_000)
   await runPendingWork()
   client.acknowledge(0, 3)
-  client.letGo()
+  client.releaseClosed()
   await leaving
   service.drain!()
   t.same([await fixture.positions(), client.call.outcome], [[3], 'AXONIQ-1400'])
@@ -176,7 +176,7 @@ t.test('a reset marks handled events as replays, and late acknowledgements do no
     [true, true, true, false, false, false]
   )
   client.acknowledge(0, 4)
-  client.letGo()
+  client.releaseClosed()
   await fixture.pass(1000)
   t.same(await fixture.positions(), [-1], 'even if the handler outlasts the timeout')
 
@@ -276,7 +276,7 @@ t.test(
       const work = (client: (typeof clients)[0], permits: number) => {
         handled.push(...client.events.splice(0).map(({ token }) => token))
         client.acknowledgeAll()
-        client.letGo()
+        client.releaseClosed()
         for (const segment of client.segments) client.request(segment, permits)
       }
       for (let step = 0; step < 80; step++) {

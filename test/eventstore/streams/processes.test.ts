@@ -95,7 +95,7 @@ t.test('the dashboard shows a stream with its lag, and can modify it', withBrows
   await page.getByRole('link', { name: 'orders' }).click()
   stream.acknowledge(0, 1)
   await tab.shows('0 reader 1 5')
-  t.same(await tab.barriers(), [])
+  t.same(await tab.accessibilityViolations(), [])
   await tab.button('Reset').click()
   await page.getByLabel('Reset to').fill('5')
   await page.getByLabel('to confirm').fill('orders')

@@ -1,4 +1,4 @@
-import { BytesClient, type Entry } from '../../../bench/client.js'
+import { BytesClient, type Credentials } from '../../../bench/client.js'
 import {
   Command,
   CommandProviderInbound,
@@ -19,13 +19,13 @@ export class WellBehavedClient {
   #sequence = 0
   #commandNumber = 0
 
-  private constructor(address: string, entry: Entry) {
+  private constructor(address: string, entry: Credentials) {
     this.events = new EventClient(address, 'default', entry.token, entry.channel)
     this.#commands = new BytesClient(address, undefined, entry)
     this.#handler = this.#commands.duplex(`${service}/OpenStream`)
   }
 
-  static async connect(address: string, entry: Entry = {}): Promise<WellBehavedClient> {
+  static async connect(address: string, entry: Credentials = {}): Promise<WellBehavedClient> {
     const client = new WellBehavedClient(address, entry)
     await client.#handle()
     return client

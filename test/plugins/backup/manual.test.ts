@@ -5,7 +5,7 @@ import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 
 const OLD = ['node-1', 'node-2', 'node-3']
 const NEW = ['new-1', 'new-2', 'new-3']
@@ -120,5 +120,5 @@ t.test('the commands in the manual restore a wiped cluster on other hosts', asyn
   await until('it serves the history', async () =>
     isDeepStrictEqual(await audit.read(count).catch(() => []), restored)
   )
-  t.same(manual.left, [], 'every command was run')
+  t.same(manual.remaining, [], 'every command was run')
 })

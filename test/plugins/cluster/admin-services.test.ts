@@ -103,7 +103,7 @@ t.test('contexts are created, changed, read and deleted', async t => {
   ] as const)
     await refuses(`${service}/CreateContext`, CreateContextRequest, request, code, grpcStatus)
   await change(`${service}/CreateContext`, CreateContextRequest, { ...orders, dcbContext: true })
-  t.match(administration.asked.at(-1), { createContext: { dcbContext: true } })
+  t.match(administration.requests.at(-1), { createContext: { dcbContext: true } })
   await refuses(`${service}/GetContext`, GetContextRequest, { name: 'no' }, 'AXONIQ-1302', status.NOT_FOUND)
 })
 

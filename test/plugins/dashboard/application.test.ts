@@ -19,14 +19,14 @@ t.test(
     await application.printed('[0] []', 1, 200_000)
 
     await t.test('its handlers show rates, errors and durations', async t => {
-      application.tell('fail')
+      application.send('fail')
       await page.goto(`${server.url}/#commands`)
       await tab.shows(/Ledger\$Write \S+ accounting in default 1 [1-9][\d.]* \d+ 1 [\d.]+ m?s/)
       await tab.go('queries')
       await tab.shows(/FindInvoice \S+ reporting in default 2 [\d.]+ (\d) \1 [\d.]+ m?s/)
       await tab.go('applications?name=reporting')
       await tab.shows(/reporting-1 .*reporting-2 .*Echo \S+ reporting in default 2 [1-9].*ledgers/)
-      t.same(await tab.barriers(), [])
+      t.same(await tab.accessibilityViolations(), [])
     })
 
     await t.test('its processor is moved, split, merged, paused and started', async t => {

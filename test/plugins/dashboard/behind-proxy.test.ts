@@ -7,7 +7,7 @@ import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { listen, Tab, withBrowser } from '../../support/browser.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 const AGGREGATE = 'a/b c&d#é 注文'
@@ -70,7 +70,7 @@ t.test(
     await t.test('a deep link opens its view after login', async t => {
       await page.goto(`${base}#events?at=0`)
       await tab.shows('myelin register-user')
-      t.same(await tab.barriers(), [])
+      t.same(await tab.accessibilityViolations(), [])
       await logIn('ann')
       await tab.shows('Event 0')
     })
@@ -109,7 +109,7 @@ t.test(
       await tab.shows('server.servlet.context-path /axon')
       await tab.button('Change').press('Enter')
       await tab.shows('Log level of ROOT')
-      t.same(await tab.barriers(), [])
+      t.same(await tab.accessibilityViolations(), [])
       for (const key of ['D', 'Tab', 'Enter']) await page.keyboard.press(key)
       await tab.shows('ROOT DEBUG')
       await becomes('the focus returns', () => page.evaluate('document.activeElement.textContent'), 'Change')
@@ -128,7 +128,7 @@ t.test(
       for (const [hash, text] of Object.entries(views)) {
         await tab.go(hash)
         await tab.shows(text)
-        t.same(await tab.barriers(), [], hash)
+        t.same(await tab.accessibilityViolations(), [], hash)
       }
       t.same(tab.errors, [])
       t.same(

@@ -2,7 +2,7 @@ import t from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { appendOnce } from '../../support/repeated.js'
+import { appendOnce } from '../../support/retry.js'
 
 t.test('an operator creates, changes and monitors a three-node cluster', withBrowser(), async t => {
   const cluster = new ClusterProcesses()

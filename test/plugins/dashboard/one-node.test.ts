@@ -3,7 +3,7 @@ import { listen, Tab, withBrowser } from '../../support/browser.js'
 import { until } from '../../support/cluster-processes.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { call } from '../rest/http-client.js'
 

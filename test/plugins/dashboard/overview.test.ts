@@ -51,7 +51,7 @@ t.test('the overview', withBrowser(), async t => {
     clock.advance(300_000)
     await page.reload()
     await tab.shows('Appends to default are blocked Started 5 min ago')
-    t.same(await tab.barriers(), [])
+    t.same(await tab.accessibilityViolations(), [])
   })
 
   await t.test(

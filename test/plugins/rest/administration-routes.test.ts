@@ -88,7 +88,7 @@ t.test('a cluster is initialised once, and other nodes join it when they receive
   t.match(await fourth!.call('POST', '/v1/cluster', { internalHostName: 'node-1', noContexts: true }), {
     status: 202
   })
-  const asked = [second, third, fourth].map(node => node!.administration.asked)
+  const asked = [second, third, fourth].map(node => node!.administration.requests)
   const toFirst = { host: 'node-1', port: 8224 }
   t.same(asked, [
     [{ join: { first: toFirst, contexts: 'all' } }],
@@ -117,7 +117,7 @@ t.test('rejects an invalid join request without contacting any node', async t =>
     [{ internalHostName: 'a', context: 'b', noContexts: true }, /mutually exclusive/]
   ] as const)
     t.match(await join(body), { status: 400, body: { message } })
-  t.same(node!.administration.asked, [])
+  t.same(node!.administration.requests, [])
   t.match(await join({ internalHostName: 'nowhere' }), refused(400, 'AXONIQ-2501'))
 })
 

@@ -213,7 +213,7 @@ t.test(
       body: { message: /x-www-form-urlencoded.*application\/json/ }
     })
     t.match(await post(`{"context":"${'x'.repeat(1024 * 1024)}"}`), { status: 413 })
-    t.same(administration.asked, [{ initialise: [] }])
+    t.same(administration.requests, [{ initialise: [] }])
     const body = {
       context: 'orders',
       replicationGroup: null,
@@ -229,7 +229,7 @@ t.test(
     t.match(await post({ context: 'old', nodes: ['node-1'] }, 'application/vnd.example+json'), {
       status: 202
     })
-    const created = administration.asked.slice(1) as { createContext: unknown }[]
+    const created = administration.requests.slice(1) as { createContext: unknown }[]
     t.match(
       created.map(({ createContext }) => createContext),
       [

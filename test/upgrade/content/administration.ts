@@ -1,5 +1,5 @@
 import { allSettled, listContexts } from '../../support/cluster-processes.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { appendSnapshot } from './aggregates.js'
 import { createContext, type Feature, getJson, myelin, rest, withEvents } from './feature.js'

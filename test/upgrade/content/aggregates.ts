@@ -1,7 +1,7 @@
 import { Event, ScheduleEventRequest } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { testEvent } from '../../support/event-client.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { sourceEventIds } from './dcb.js'
 import { call, createContext, EVENT_API, type Feature, myelin, withEvents } from './feature.js'

@@ -15,7 +15,7 @@ import {
   tagsRequest,
   tagText
 } from '../../support/dcb-messages.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { call, createContext, EVENT_API, type Feature, withEvents } from './feature.js'
 

@@ -1,7 +1,7 @@
 import { BytesClient } from '../../../bench/client.js'
 import { allSettled, listContexts, runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 
 /**

@@ -1,6 +1,6 @@
 import { GetAggregateEventsRequest, TrackingToken } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage, scanEvent } from '../../../src/wire/index.js'
-import { appendOnce, becomes } from '../../support/repeated.js'
+import { appendOnce, becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { call, createContext, EVENT_API, type Feature, myelin, rest, withEvents } from './feature.js'
 

@@ -7,7 +7,7 @@ import {
 } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage, readEmbeddedMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
-import { becomes } from '../../support/repeated.js'
+import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 import { createContext, type Feature, withEvents } from './feature.js'

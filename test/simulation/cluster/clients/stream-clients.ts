@@ -75,7 +75,7 @@ export class StreamClients {
       if (type?.$case === 'event') receive(type.value.event!.token, signal)
       client.receive(signal)
       client.acknowledgeAll()
-      client.letGo()
+      client.releaseClosed()
       return true
     }
     client.open('projection', streamProperties())

@@ -1,9 +1,9 @@
 import { ServerProcess, type ServerProcessOptions } from '../test/support/server-process.js'
-import { BytesClient, type Entry } from './client.js'
+import { BytesClient, type Credentials } from './client.js'
 import type { Row } from './measure.js'
-import { median } from './raft/figures.js'
+import { median } from './raft/stats.js'
 import { append, fill } from './scenarios/append.js'
-import { commands, commandsOfMany } from './scenarios/command.js'
+import { commands, commandsFromManyClients } from './scenarios/command.js'
 import { PERMITS, stream } from './scenarios/stream.js'
 
 /** One of the servers in a comparison. */
@@ -11,10 +11,10 @@ export interface Candidate {
   readonly name: string
   readonly options: ServerProcessOptions
   /** The credentials that the server requires from clients. */
-  readonly entry?: Entry
+  readonly credentials?: Credentials
 }
 
-export interface Turns {
+export interface ComparisonOptions {
   readonly rounds: number
   readonly seconds: number
   /** Warm-up time per case before the first round. */
@@ -42,17 +42,20 @@ interface Running extends Candidate {
 }
 
 /** Runs all servers side by side and measures them alternately, so that changes in machine speed affect all of them equally. */
-export async function inTurn(candidates: readonly Candidate[], turns: Turns): Promise<Comparison[]> {
+export async function compareServers(
+  candidates: readonly Candidate[],
+  options: ComparisonOptions
+): Promise<Comparison[]> {
   const all: Running[] = []
   try {
     for (const candidate of candidates) all.push(await start(candidate))
     for (const one of all) {
       await fill(one.clients, PERMITS * 2)
-      await measure(one, turns.warmUpSeconds, turns.scenarios)
+      await measure(one, options.warmUpSeconds, options.scenarios)
     }
-    for (let round = 0; round < turns.rounds; round++) {
+    for (let round = 0; round < options.rounds; round++) {
       for (const one of round % 2 === 0 ? all : all.toReversed())
-        one.rows.push(await measure(one, turns.seconds, turns.scenarios))
+        one.rows.push(await measure(one, options.seconds, options.scenarios))
     }
   } finally {
     for (const { server, clients } of all) {
@@ -73,7 +76,7 @@ export function comparisonText({ scenario, case: name, results }: Comparison): s
 
 async function start(candidate: Candidate): Promise<Running> {
   const server = await ServerProcess.start(candidate.options)
-  const connect = () => new BytesClient(server.address, undefined, candidate.entry)
+  const connect = () => new BytesClient(server.address, undefined, candidate.credentials)
   return { ...candidate, server, connect, clients: [connect(), connect()], rows: [] }
 }
 
@@ -87,7 +90,10 @@ async function measure(
   if (scenarios.includes('append')) rows.push(...(await append(clients[0], load)))
   if (scenarios.includes('stream')) rows.push(...(await stream(clients[0], load)))
   if (scenarios.includes('command'))
-    rows.push(...(await commands(...clients, load)), ...(await commandsOfMany(connect, clients[1], load)))
+    rows.push(
+      ...(await commands(...clients, load)),
+      ...(await commandsFromManyClients(connect, clients[1], load))
+    )
   return rows
 }
 

@@ -9,7 +9,7 @@ import { ServerError } from '../../src/wire/index.js'
 /** Shared by all nodes of a test, so that no two clusters have the same id. */
 let ids = 0
 
-export interface LoneClusterOptions {
+export interface SingleNodeClusterOptions {
   readonly node: string
   readonly eventStore: EventStore
   readonly consensus: Consensus
@@ -34,13 +34,13 @@ const noCalls: NodeCalls = {
 }
 
 /** Creates a single-node cluster on the test's event store and consensus driver. */
-export function loneCluster({
+export function singleNodeCluster({
   node,
   eventStore,
   consensus,
   clock,
   closeContext = () => {}
-}: LoneClusterOptions) {
+}: SingleNodeClusterOptions) {
   const randomId = () => `cluster-${ids++}`
   const describe = (): NodeDescription => ({
     name: node,

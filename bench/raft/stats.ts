@@ -3,8 +3,8 @@ import type { LoopResult } from './closed-loop.js'
 /** Returns the median of each statistic, or undefined if there are no results. */
 export function medianOf(results: readonly LoopResult[]): LoopResult | undefined {
   if (results.length === 0) return undefined
-  const middle = (figure: Exclude<keyof LoopResult, 'microsByProcess'>) =>
-    median(results.map(result => result[figure]))
+  const middle = (field: Exclude<keyof LoopResult, 'microsByProcess'>) =>
+    median(results.map(result => result[field]))
   return {
     perSecond: middle('perSecond'),
     p50Ms: middle('p50Ms'),
@@ -29,6 +29,6 @@ export function count(value: number): string {
 }
 
 /** Formats a performance target and whether it was met. */
-export function verdict(isKept: boolean, promise: string): string {
-  return `${isKept ? 'PASS' : 'FAIL'}: ${promise}`
+export function targetText(isMet: boolean, target: string): string {
+  return `${isMet ? 'PASS' : 'FAIL'}: ${target}`
 }

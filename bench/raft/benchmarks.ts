@@ -8,14 +8,14 @@ import { connectorRows } from './connector-rows.js'
 import { coreProposals } from './core-proposals.js'
 import { entryLines, entryNodes } from './entry-nodes.js'
 import { etcdFailover, failover } from './failover.js'
-import { count, loopText, median, verdict } from './figures.js'
 import { handOver } from './hand-over.js'
 import { javaClients, javaClientsLines } from './java-clients.js'
 import { joiningNode, joinLines } from './joining-node.js'
 import { type JournalFilesResult, journalFiles } from './journal-files.js'
+import { count, loopText, median, targetText } from './stats.js'
 import { tlsAppends, tlsLines } from './tls-appends.js'
 
-export interface PartContext {
+export interface BenchmarkContext {
   readonly payloadBytes: number
   readonly seconds: number
   readonly warmUpSeconds: number
@@ -31,7 +31,7 @@ export interface PartContext {
 }
 
 /** Runs one benchmark, prints its results, and returns them for the JSON report. */
-export type Part = (context: PartContext) => Promise<unknown>
+export type Benchmark = (context: BenchmarkContext) => Promise<unknown>
 
 const SHORT_TIMEOUTS = {
   'axoniq.axonserver.replication.min-election-timeout': '150',
@@ -39,19 +39,19 @@ const SHORT_TIMEOUTS = {
   'axoniq.axonserver.replication.heartbeat-timeout': '50'
 }
 
-export const parts: Readonly<Record<string, Part>> = {
+export const benchmarks: Readonly<Record<string, Benchmark>> = {
   append: async context => {
     const { rows, transactions } = await appendRows(context, context.etcd)
     for (const { inFlight, ours, etcd, ratio, ratioMin } of rows) {
       context.print(`append, ${inFlight} in flight: ${loopText(ours)}`)
       if (etcd === undefined || ratio === undefined) continue
       context.print(`  etcd's put: ${loopText(etcd)}`)
-      context.print(`  ${verdict(ratio >= ratioMin, `${ratio.toFixed(2)}x etcd, at least ${ratioMin}`)}`)
+      context.print(`  ${targetText(ratio >= ratioMin, `${ratio.toFixed(2)}x etcd, at least ${ratioMin}`)}`)
     }
     const { eventsPerSecond, eventsPerSecondMin } = transactions
     context.print(`transactions of 100 events, 16 in flight: ${loopText(transactions)}`)
-    const promise = `${count(eventsPerSecond)} events/s replicated, at least ${count(eventsPerSecondMin)}`
-    context.print(`  ${verdict(eventsPerSecond >= eventsPerSecondMin, promise)}`)
+    const target = `${count(eventsPerSecond)} events/s replicated, at least ${count(eventsPerSecondMin)}`
+    context.print(`  ${targetText(eventsPerSecond >= eventsPerSecondMin, target)}`)
     return { rows, transactions }
   },
   entry: async context => {
@@ -119,10 +119,10 @@ export const parts: Readonly<Record<string, Part>> = {
   failover: async ({ failovers, payloadBytes, etcd, print }) => {
     const usual = await failover(failovers, payloadBytes)
     print(`kill -9 of the leader, time to the next acknowledged append: ${rangeText(usual)}`)
-    print(`  ${verdict(usual.medianMs < 2500, 'median under 2500 ms')}`)
+    print(`  ${targetText(usual.medianMs < 2500, 'median under 2500 ms')}`)
     const short = await failover(failovers, payloadBytes, SHORT_TIMEOUTS)
     print(`  with election timeouts 150-300 ms, heartbeat 50 ms: ${rangeText(short)}`)
-    print(`  ${verdict(short.medianMs < 600, 'median under 600 ms')}`)
+    print(`  ${targetText(short.medianMs < 600, 'median under 600 ms')}`)
     if (etcd === undefined) return { usual, short }
     const theirs = await etcdFailover(etcd, failovers, payloadBytes)
     print(`  etcd: ${rangeText(theirs)}`)
@@ -133,9 +133,9 @@ export const parts: Readonly<Record<string, Part>> = {
     print(
       `SIGTERM to the leader under load: ${result.gapMs.toFixed(0)} ms without an acknowledgement (at most ${result.gapMaxMs.toFixed(0)}), longest append ${result.longestAppendMs.toFixed(0)} ms`
     )
-    print(`  ${verdict(result.gapMs < 100, 'under 100 ms')}`)
+    print(`  ${targetText(result.gapMs < 100, 'under 100 ms')}`)
     print(
-      `  ${verdict(result.failed === 0, `${result.failed} failed appends, ${result.redirected} redirected`)}`
+      `  ${targetText(result.failed === 0, `${result.failed} failed appends, ${result.redirected} redirected`)}`
     )
     return result
   },

@@ -5,16 +5,16 @@ import type { EventClient } from './event-client.js'
 /**
  * Polls until the result equals `expected`, or matches it if it is a regular expression. On timeout, rejects with the last result or error.
  */
-export async function becomes(what: string, ask: () => unknown, wanted: unknown): Promise<void> {
+export async function becomes(what: string, poll: () => unknown, expected: unknown): Promise<void> {
   let last: unknown
   await until(what, async () => {
     try {
-      last = await ask()
+      last = await poll()
     } catch (error) {
       last = String(error)
       return false
     }
-    return wanted instanceof RegExp ? wanted.test(String(last)) : isDeepStrictEqual(last, wanted)
+    return expected instanceof RegExp ? expected.test(String(last)) : isDeepStrictEqual(last, expected)
   }).catch(({ message }: Error) => {
     throw new Error(`${message}. Last result: ${JSON.stringify(last)}`)
   })
