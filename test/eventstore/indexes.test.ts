@@ -31,7 +31,7 @@ t.test('a run survives an encoding round trip', t => {
     fc.property(run, ({ firstSequence, gaps }) => {
       let position = 0
       const positions = gaps.map(gap => (position += gap))
-      t.same(decodeRun(7, encodeRun({ firstSequence, positions })), { part: 7, firstSequence, positions })
+      t.same(decodeRun(7, encodeRun({ firstSequence, positions })), { extent: 7, firstSequence, positions })
     })
   )
   t.end()

@@ -70,7 +70,7 @@ for (const preserved of [true, false])
       )
 
       await writeSynced(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
-      await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 have files/)
+      await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 contain files/)
       await fs.remove(file(0))
       t.same(await streamOf(await takeOver(t, fs)), events)
     }
