@@ -1,4 +1,4 @@
-import { checkName, SavedCluster } from '../../src/cluster/index.js'
+import { BackedUpMetadata, checkName } from '../../src/cluster/index.js'
 import { BACKUP_CONTEXT_ID, PreservedState } from '../../src/eventstore/index.js'
 import { removeSegments } from '../../src/storage/index.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
@@ -12,7 +12,7 @@ export async function restoreIntoCluster(
 ): Promise<{ readonly name: string; readonly dcb: boolean }[]> {
   const { manifest, names, fs, target } = options
   const files = new RestoredFiles(options)
-  const { contexts } = new SavedCluster(manifest.admin).state
+  const { contexts } = new BackedUpMetadata(manifest.admin).state
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!
     checkName(name)

@@ -1,8 +1,8 @@
 import { dirname, join } from 'node:path'
 import {
   ADMIN_GROUP,
+  BackedUpMetadata,
   type NodeDescription,
-  SavedCluster,
   toSingleNodePosition
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, StateImport } from '../../src/eventstore/index.js'
@@ -38,7 +38,11 @@ export class Restore {
   async run(): Promise<void> {
     const { manifest, names, fs, store, node, randomId } = this.options
     const { restoringFile } = this.#directories
-    const configuration = new SavedCluster(manifest.admin).toSingleNode({ cluster: randomId(), node, names })
+    const configuration = new BackedUpMetadata(manifest.admin).toSingleNode({
+      cluster: randomId(),
+      node,
+      names
+    })
     await this.#rejectExistingData()
     await this.#files.verify()
     try {

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import semver from 'semver'
-import { SavedCluster } from '../../src/cluster/index.js'
+import { BackedUpMetadata } from '../../src/cluster/index.js'
 import { readProduct, reasonOf } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { type Pause, readChunks, sha256OfChunks, sizeOf, throttled } from './files.js'
@@ -70,7 +70,7 @@ function unsafeNames({ admin, contexts }: Manifest): string[] {
   const isPlain = (name: string) => /^[^./\\][^/\\]*$/.test(name)
   const read = contexts.flatMap(filesOf).map(({ path }) => path)
   const written = [
-    ...new SavedCluster(admin).state.contexts.map(({ directory }) => directory),
+    ...new BackedUpMetadata(admin).state.contexts.map(({ directory }) => directory),
     ...contexts.flatMap(({ segments }) => segments.map(({ summary }) => String(summary.segment)))
   ]
   return [...read.filter(path => !path.split('/').every(isPlain)), ...written.filter(name => !isPlain(name))]

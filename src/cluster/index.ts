@@ -18,6 +18,7 @@ export { autocluster, FormationStatus } from './membership/autocluster.js'
 export type { BootstrapGuard } from './membership/bootstrap-guard.js'
 export type { JoinOptions } from './membership/joiner.js'
 export { RecoveryFile } from './membership/recovery-file.js'
+export { BackedUpMetadata, toSingleNodePosition } from './metadata/backed-up-metadata.js'
 export {
   DELETED_EVENTS,
   DELETES_LAST_COPY,
@@ -29,7 +30,6 @@ export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
 export type { NodeInfo } from './metadata/node-info.js'
 export { pollContexts } from './metadata/poll-contexts.js'
 export type { NodeAndRole, NodeDescription, RecoveryRecord } from './metadata/records.js'
-export { SavedCluster, toSingleNodePosition } from './metadata/saved-cluster.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'

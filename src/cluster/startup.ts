@@ -75,7 +75,7 @@ export class Startup {
     }
   }
 
-  /** Opens all groups. If `lost` is this node's cluster id, first recovers that cluster from quorum loss, as decided in `decision`. */
+  /** Opens all groups. If `lostCluster` is this node's cluster id, first recovers that cluster from quorum loss, as decided in `decision`. */
   async #openGroups(
     logs: readonly OpenedGroup[],
     lostCluster: string | undefined,

@@ -46,7 +46,7 @@ t.test(
     const kept = filesOf(b)
     await comeBack(a)
     t.match(await refusal(a), {
-      meaning: /is corrupt, and cannot be repaired yet: no source has an intact copy of event 0/
+      meaning: /is corrupt and cannot be repaired yet: no source has an intact copy of event 0/
     })
     t.ok(filesOf(b) === kept, 'the files are unchanged')
     a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)

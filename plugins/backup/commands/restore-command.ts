@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { ParsedArguments } from '../../../src/cli/index.js'
-import { DELETES_LAST_COPY, type NodeDescription, SavedCluster } from '../../../src/cluster/index.js'
+import { BackedUpMetadata, DELETES_LAST_COPY, type NodeDescription } from '../../../src/cluster/index.js'
 import { savedFirstToken } from '../../../src/eventstore/index.js'
 import {
   formatAddress,
@@ -135,7 +135,7 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
         ...readers.map(reader => `    was being read by ${reader}`)
       ]),
     ...describeCurrency(manifest),
-    ...new SavedCluster(manifest.admin).state.contexts
+    ...new BackedUpMetadata(manifest.admin).state.contexts
       .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY in metaData)
       .map(
         ({ name }) =>
@@ -146,7 +146,7 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
 }
 
 function nextSteps(manifest: Manifest): string[] {
-  const { nodes, groups } = new SavedCluster(manifest.admin).state
+  const { nodes, groups } = new BackedUpMetadata(manifest.admin).state
   if (nodes.length === 1) return ['The node is restored. Start it.']
   return [
     'The node is restored. Start it, then let empty nodes join it. The replication groups had these members:',

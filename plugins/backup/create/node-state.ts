@@ -1,4 +1,4 @@
-import { ADMIN_CONTEXT, ADMIN_GROUP, SavedCluster } from '../../../src/cluster/index.js'
+import { ADMIN_CONTEXT, ADMIN_GROUP, BackedUpMetadata } from '../../../src/cluster/index.js'
 import type { EventStore, GroupCheckpoint, PinnedState, Sequencer } from '../../../src/eventstore/index.js'
 import { type Clock, sleep } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
@@ -82,7 +82,7 @@ async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexe
  */
 function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
-  const saved = admin && new SavedCluster(admin)
+  const saved = admin && new BackedUpMetadata(admin)
   if (admin === undefined || saved?.state.cluster === undefined)
     throw new ServerError('AXONIQ-7000', 'This node is not in a cluster, so it has nothing to back up')
   const stored = new Map(saved.storedContexts.map(context => [context.group, context]))

@@ -138,7 +138,7 @@ function hasCompleteReplica(group: number, { connected, groupsOf, reports }: Ind
   })
 }
 
-/** Determines a member's state. `leading` is the leader's report, which is the best source on which members are responding. */
+/** Determines a member's state. The leader's report is the best evidence of whether the member is responding. */
 function stateOf(
   { node, role }: Pick<Member, 'node' | 'role'>,
   record: ContextRecord,

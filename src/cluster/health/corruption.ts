@@ -4,7 +4,7 @@ import type { TokenRange } from '../../storage/index.js'
 import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
 import { type FindingText, nodeUrl } from './phrases.js'
 
-/** How many intact replicas remain of a context's corrupt events. */
+/** The remaining redundancy of a context's corrupt events. */
 export interface IntactReplicaCount {
   /** The nodes whose replicas have corrupt events. */
   readonly nodes: readonly string[]
@@ -110,7 +110,7 @@ function isReplica({ role }: MemberFacts): boolean {
   return role !== 'MESSAGING_ONLY'
 }
 
-/** Returns whether a replica can serve as a repair source. One that is closed because of corruption still can. */
+/** Returns whether a replica can serve as a repair source. This includes a replica that is closed because of corruption. */
 function canBeRead({ state, corrupt }: MemberFacts): boolean {
   return corrupt !== undefined || state === 'healthy' || state === 'lagging' || state === 'diskFull'
 }

@@ -5,7 +5,7 @@ import { type ForkSide, findForkSides } from './fork-sides.js'
 import { describeBlocked, type FindingText, nodeUrl } from './phrases.js'
 import { areWritesBlocked } from './problems.js'
 
-/** The node and contexts that a finding about diverging histories concerns. */
+/** The node and contexts affected by a fork, rollback or state divergence. */
 export interface HistoryFindingSubject {
   readonly node: string
   readonly contexts: readonly string[]

@@ -13,7 +13,7 @@ export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterFacts
 }
 
 /**
- * Names the operations that depend on these contexts. `_admin` stores no events, so it is described by what cannot be changed without it.
+ * Names the operations that an outage of these contexts blocks: appends, or configuration changes if only `_admin` is affected.
  */
 export function blockedOperations(contexts: readonly string[]): string {
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)

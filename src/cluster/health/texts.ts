@@ -49,8 +49,8 @@ export function describeFinding(subject: FindingSubject, facts: ClusterFacts): F
   if (subject.kind === 'scrubFailing') {
     const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
     return {
-      title: `The scrub on ${name} is not completing`,
-      meaning: `Corruption on this node may go undetected: ${scrubProblem}`,
+      title: `The scrub on ${name} is failing or overdue`,
+      meaning: `Corruption on ${name} may go undetected: ${scrubProblem}`,
       remedy: `Check the disks of ${name}, and see "Corruption" in docs/operations.md`
     }
   }
@@ -283,7 +283,7 @@ function describeDegradation(
   const node = nodes[0]!
   const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
   const risk = isWorse
-    ? `${node} is currently not participating fully`
+    ? `${node} is not fully available`
     : tiered.length > 0 && atRisk.length === 0
       ? `Appends are not affected, but ${node} is a SECONDARY of ${formatList(tiered)}: offloaded events that only it holds may be unreadable, and the primaries have stopped offloading. Keep its data`
       : describeRisk(atRisk)
@@ -293,7 +293,7 @@ function describeDegradation(
       return {
         title: `No reachable node has all offloaded events of ${formatList(contexts)}`,
         meaning:
-          'These events were offloaded to a node that is no longer available. Appends are not affected, but replays and reads of old aggregates may fail',
+          'Every reachable replica has offloaded some of them. Appends are not affected, but replays and reads of old aggregates may fail',
         remedy:
           'Bring back a node that has them, or restore their files from a backup (see "Retention" in docs/operations.md)'
       }

@@ -122,7 +122,7 @@ export class BootstrapGuard {
       return
     this.#isChecking = true
     await this.#yield(cluster!).catch((error: unknown) =>
-      log.error({ reason: reasonOf(error) }, 'failed to yield to the existing cluster that lists this node')
+      log.error({ reason: reasonOf(error) }, 'failed to resolve a split brain with an existing cluster')
     )
     this.#isChecking = false
   }

@@ -70,7 +70,7 @@ export function detectStall(facts: PendingChangeFacts, idleMs: number): ChangeSt
     reason: `the membership change is making no progress while waiting for ${waitsFor}`,
     remedy:
       needed.length > 0
-        ? `Check that ${needed.map(({ node }) => node).join(' and ')} and the remaining members are running and that the remaining members have free disk space, ${OR_REVERT}`
+        ? `Check that ${needed.map(({ node }) => node).join(' and ')} and the remaining members are running and have free disk space, ${OR_REVERT}`
         : `Resolve what the change is waiting for, ${OR_REVERT}`
   }
 }

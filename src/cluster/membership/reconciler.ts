@@ -119,7 +119,8 @@ export class MembershipReconciler {
     }
     if (step.kind === 'change' && this.#changing.size < CHANGES_MAX)
       void this.#propose(context, step.changes, change)
-    const otherwise = step.kind === 'settled' ? '_admin to record it' : 'membership changes in other contexts'
+    const otherwise =
+      step.kind === 'settled' ? '_admin to record the change' : 'membership changes in other contexts'
     this.#watch(change, {
       ...status,
       needed,

@@ -15,12 +15,12 @@ import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
   adoptNode,
   continueAlone,
-  describeNode,
   initialise,
   moveNode,
   pruneRemovedNodes,
   registerNode,
-  unregisterNode
+  unregisterNode,
+  updateNodeRecord
 } from './node-changes.js'
 import {
   type ContextRecord,
@@ -198,7 +198,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'registerNode':
       return assignPlannedRoles(registerNode(state, change), change)
     case 'describeNode':
-      return describeNode(state, change)
+      return updateNodeRecord(state, change)
     case 'moveNode':
       return moveNode(state, change)
     case 'unregisterNode':

@@ -78,7 +78,7 @@ export function registerNode(state: MetadataState, change: ChangeOfKind<'registe
 /**
  * Updates a node's record. Only the sole node of a cluster may change its name or internal address this way; otherwise throws AXONIQ-2500.
  */
-export function describeNode(
+export function updateNodeRecord(
   state: MetadataState,
   { name, node }: ChangeOfKind<'describeNode'>
 ): MetadataState {

@@ -1,6 +1,6 @@
 import { formatList } from '../../kernel/index.js'
 import type { ReplicaSummary } from '../rpc/protocol.js'
-import { isAhead } from './replica-summaries.js'
+import { isLogMoreUpToDate } from './replica-summaries.js'
 
 /** The expected outcome of quorum-loss recovery with this node as the survivor. */
 export interface RecoveryPreview {
@@ -40,7 +40,7 @@ export function recoveryWarnings(comparison: ReplicaComparison): string[] {
   const namesOf = (some: readonly ReplicaSummary[]) => some.map(({ context }) => context)
   const isBetter = (replica: ReplicaSummary) =>
     own.has(replica.context)
-      ? isAhead(replica, own.get(replica.context)!)
+      ? isLogMoreUpToDate(replica, own.get(replica.context)!)
       : contexts.includes(replica.context)
   const unreachable = [...others.keys()].filter(node => others.get(node) === undefined)
   return [

@@ -21,7 +21,10 @@ export function localReplicaSummaries(records: readonly ContextRecord[], sources
 }
 
 /** Returns whether the first replica's log is more up to date (Raft §5.4.1). If so, it has every committed entry of the second. */
-export function isAhead({ lastEntry: one }: ReplicaSummary, { lastEntry: other }: ReplicaSummary): boolean {
+export function isLogMoreUpToDate(
+  { lastEntry: one }: ReplicaSummary,
+  { lastEntry: other }: ReplicaSummary
+): boolean {
   return one.term === other.term ? one.index > other.index : one.term > other.term
 }
 

@@ -18,7 +18,7 @@ import type { IntegrityReport } from '../rpc/protocol.js'
 import type { RemoteReads } from '../tiering/remote-reads.js'
 import type { ContextName } from '../tiering/replica-view.js'
 import type { RetentionOptions } from '../tiering/retention-options.js'
-import { MemberSource, repairMethods } from './repair-rpc.js'
+import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
 export interface ClusterRepairOptions extends RetentionOptions {
   /** The name of this node. */
@@ -180,7 +180,7 @@ export class ClusterRepair {
     const spares = connected().flatMap(node =>
       Array.from(
         { length: SPARES_PER_NODE },
-        (_, spare) => new MemberSource(this.options.rpc, node, { ...context, spare })
+        (_, spare) => new PeerRecordSource(this.options.rpc, node, { ...context, spare })
       )
     )
     return {
@@ -210,7 +210,7 @@ export class ClusterRepair {
   }
 
   /** Returns the other members, including those that are being removed. A closed replica knows only the members listed in the metadata. */
-  #members(context: ContextName): MemberSource[] {
+  #members(context: ContextName): PeerRecordSource[] {
     const { metadata, consensus, runningOn, node: self } = this.options
     const record = metadata().find(context.name)
     const members = [
@@ -222,7 +222,7 @@ export class ClusterRepair {
     // A closed replica does not know the actual members, and a departing member may hold the last intact copy.
     const running = metadata().nodes.length > 1 ? runningOn(context.group) : []
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
-    return [...nodes].map(node => new MemberSource(this.options.rpc, node, context))
+    return [...nodes].map(node => new PeerRecordSource(this.options.rpc, node, context))
   }
 }
 

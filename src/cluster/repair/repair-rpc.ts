@@ -56,7 +56,7 @@ const EMPTY = Buffer.alloc(0)
  * Reads records from a peer's replica or spare directory, for one attempt to repair a segment. After the first failure, all reads return
  * nothing.
  */
-export class MemberSource implements RecordSource {
+export class PeerRecordSource implements RecordSource {
   /** Why this source is unavailable, if it is. */
   failure: string | undefined
 
@@ -135,7 +135,7 @@ export class MemberSource implements RecordSource {
   }
 }
 
-/** Implements the RPCs that `MemberSource` calls. They work without a leader, and even if the replica is closed. */
+/** Implements the RPCs that `PeerRecordSource` calls. They work without a leader, and even if the replica is closed. */
 export function repairMethods({
   eventStore,
   consensus

@@ -13,13 +13,13 @@ import type { PreservedStoreVerifier } from './preserved/store-verifier.js'
 import {
   collectReplicaFacts,
   desiredMember,
-  type FactSources,
   type KnownContext,
+  type ReplicaFactSources,
   type TrackedReplica
 } from './replica-facts.js'
 import { UnclaimedDirectories } from './unclaimed-directories.js'
 
-export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
+export interface LocalReplicasOptions extends Pick<ReplicaFactSources, 'isFenced'> {
   readonly metadata: () => ClusterMetadata
   /** Returns this node's name in the metadata, or undefined while it has no record or must not act as the recorded member. */
   readonly ownName: () => string | undefined
@@ -237,7 +237,7 @@ export class LocalReplicas {
     return planReplica(...collectReplicaFacts(id, this.#replicas.get(id), this.#sources()))
   }
 
-  #sources(): FactSources {
+  #sources(): ReplicaFactSources {
     const { metadata, orphans, eventStore, isFenced } = this.options
     const ownName = this.options.ownName()
     const node = this.#isLeaving ? 'removed' : ownName === undefined ? 'unknown' : 'member'

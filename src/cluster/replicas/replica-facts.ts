@@ -30,7 +30,7 @@ export interface TrackedReplica {
 }
 
 /** The sources from which the input of `planReplica` is collected. */
-export interface FactSources {
+export interface ReplicaFactSources {
   readonly metadata: ClusterMetadata
   readonly node: DesiredReplica['node']
   /** This node's name in the metadata. */
@@ -47,7 +47,7 @@ export interface FactSources {
 /** Returns this node's desired member in a context, or undefined if the node should not hold a replica. */
 export function desiredMember(
   record: ContextRecord,
-  { metadata, ownName }: Pick<FactSources, 'metadata' | 'ownName'>
+  { metadata, ownName }: Pick<ReplicaFactSources, 'metadata' | 'ownName'>
 ): Member | undefined {
   return metadata.membersOf(record).find(({ node, role }) => node === ownName && storesEvents(role))
 }
@@ -56,7 +56,7 @@ export function desiredMember(
 export function collectReplicaFacts(
   contextId: number,
   replica: TrackedReplica | undefined,
-  sources: FactSources
+  sources: ReplicaFactSources
 ): [DesiredReplica, LocalReplicaFacts | undefined] {
   const { metadata, node, ownName, orphans, eventStore, isFenced } = sources
   const record = metadata.findById(contextId)

@@ -65,8 +65,8 @@ export class ContextRouter implements RouteResolver, ContextGate {
     const others = this.messagingNodes(record)
     const where =
       others.length === 0
-        ? 'No node takes them at the moment'
-        : 'No node is currently available for this context'
+        ? 'No node is currently available for this context'
+        : `Connect to ${others.join(' or ')}`
     return new ServerError(
       'AXONIQ-1400',
       `Node ${this.node} does not serve ${use} for context ${context}, because ${reason}. ${where}`

@@ -48,7 +48,7 @@ export function describeClocks(readings: readonly ClockReading[], reference: Clo
       if (offset === undefined) return `${node} is unreachable`
       const ms = distanceMs(reference, offset)
       if (Math.abs(ms) <= CLOCK_TOLERANCE_MS / 2) return []
-      return `${node} is ${roughly(Math.abs(ms))} ${ms > 0 ? 'ahead' : 'behind'}`
+      return `${node} is ${formatDuration(Math.abs(ms))} ${ms > 0 ? 'ahead' : 'behind'}`
     })
   )
 }
@@ -62,7 +62,7 @@ function widthMs({ minMs, maxMs }: ClockOffset): number {
   return maxMs - minMs
 }
 
-function roughly(ms: number): string {
+function formatDuration(ms: number): string {
   const minutes = Math.round(ms / 60_000)
   if (minutes < 120) return `${minutes} min`
   return minutes < 48 * 60 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / (24 * 60))} days`

@@ -97,7 +97,7 @@ async function summaryFor(
   if (replica === undefined) return undefined
   const { segments, options } = replica.state
   // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, and the leader may need this segment to
-  // do so. Answering from the preserved files breaks that deadlock.
+  // do so. Responding from the preserved files breaks that deadlock.
   if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
     return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
   const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)

@@ -126,7 +126,7 @@ export class PreservedStoreVerifier {
         check.report = {
           group,
           isFirst,
-          reason: `${check.directory} could not be checked yet: ${reasonOf(error)}`
+          reason: `${check.directory} could not be verified yet: ${reasonOf(error)}`
         }
       check.state = 'due'
     }

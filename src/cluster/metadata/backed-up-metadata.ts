@@ -24,7 +24,7 @@ export interface RestoreTarget {
 }
 
 /** The cluster metadata in a backed-up checkpoint of `_admin`. */
-export class SavedCluster {
+export class BackedUpMetadata {
   readonly state: MetadataState
   /** The `_admin` member id of the node that wrote the checkpoint. */
   readonly member: number | undefined
