@@ -11,7 +11,7 @@ import { validate } from './schema.js'
 import { reviewSecurity, type SecurityReview } from './security/review.js'
 import { SettingsView } from './settings-view.js'
 import { type ConfigurationInputs, gatherSources } from './sources/gather.js'
-import { matchFileEntries, type Source } from './sources/source.js'
+import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 import { findUnknownKeys } from './unknown-keys.js'
 
 export interface LoadOptions extends ConfigurationInputs {
@@ -81,7 +81,7 @@ export function readConfiguration(options: LoadOptions): ConfigurationResult {
 const NOT_REVIEWED: SecurityReview = { refusals: [], warnings: [], exposures: [] }
 
 function interpret(
-  sources: readonly Source[],
+  sources: readonly ConfigurationSource[],
   index: PropertyIndex,
   env: NodeJS.ProcessEnv,
   cwd: string

@@ -1,4 +1,4 @@
-import { formatOf, type Value } from './formats.js'
+import { type PropertyValue, valueFormat } from './formats.js'
 import { PROPERTY_TABLE, type PropertyName } from './property-table.js'
 
 /**
@@ -18,7 +18,7 @@ export function defaultBoolean(name: PropertyName): boolean {
   return value
 }
 
-function defaultOf(name: PropertyName): Value | undefined {
+function defaultOf(name: PropertyName): PropertyValue | undefined {
   const property = PROPERTY_TABLE.find(row => row.name === name)!
-  return property.default === null ? undefined : formatOf(property).parse(property.default)
+  return property.default === null ? undefined : valueFormat(property).parse(property.default)
 }

@@ -1,12 +1,12 @@
 import type { DurationUnit, Property } from './property.js'
 
-export type Value = string | number | boolean | readonly string[]
+export type PropertyValue = string | number | boolean | readonly string[]
 
 /** Parses and validates the values of one property type. `parse` returns undefined for invalid text and never throws. */
 export interface ValueFormat {
   /** Uniquely identifies the format, including its unit, choices and bounds. */
   readonly name: string
-  parse(text: string): Value | undefined
+  parse(text: string): PropertyValue | undefined
   /** Returns whether a parsed value has the right type and is within bounds. */
   accepts(value: unknown): boolean
   /** Describes the valid values, to follow the word "expected" in an error message. */
@@ -15,7 +15,7 @@ export interface ValueFormat {
 
 const formats = new Map<string, ValueFormat>()
 
-export function formatOf(property: Property): ValueFormat {
+export function valueFormat(property: Property): ValueFormat {
   const name = formatName(property)
   const known = formats.get(name)
   if (known !== undefined) return known

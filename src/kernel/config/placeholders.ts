@@ -1,18 +1,18 @@
 /** The text that replaces a `${name}`. */
-export interface Replacement {
+export interface PlaceholderValue {
   readonly text: string
   /** Whether the text is secret and must not appear in messages. */
   readonly secret: boolean
 }
 
-export interface Resolver {
+export interface PlaceholderResolver {
   /** Returns the explicitly set value of `name`, if any. `chain` holds the names being expanded, outermost first. */
-  set(name: string, chain: readonly string[]): Replacement | undefined
+  set(name: string, chain: readonly string[]): PlaceholderValue | undefined
   /** Returns the property's default, which is used if the property is unset and the placeholder has no default of its own. */
   builtIn(name: string): string | undefined
 }
 
-export interface Expansion extends Replacement {
+export interface ExpansionResult extends PlaceholderValue {
   /** Names that have no value. Their placeholders are left unchanged. */
   readonly unresolved: readonly string[]
 }
@@ -27,9 +27,9 @@ const LENGTH_MAX = 64 * 1024
 /** Expands `${name}` and `${name:default}`. The name and the default may themselves contain placeholders. */
 export function expandPlaceholders(
   value: string,
-  resolver: Resolver,
+  resolver: PlaceholderResolver,
   chain: readonly string[] = []
-): Expansion {
+): ExpansionResult {
   return new Expander(resolver, chain).expand(value, 0)
 }
 
@@ -38,11 +38,11 @@ class Expander {
   #secret = false
 
   constructor(
-    private readonly resolver: Resolver,
+    private readonly resolver: PlaceholderResolver,
     private readonly chain: readonly string[]
   ) {}
 
-  expand(value: string, depth: number): Expansion {
+  expand(value: string, depth: number): ExpansionResult {
     const text = this.#replaceAll(value, depth)
     return { text, secret: this.#secret, unresolved: this.#unresolved }
   }

@@ -1,8 +1,13 @@
 import { parseList } from './formats.js'
 import { normalizeKey } from './key.js'
-import { expandPlaceholders, PlaceholderError, type Replacement, type Resolver } from './placeholders.js'
+import {
+  expandPlaceholders,
+  PlaceholderError,
+  type PlaceholderResolver,
+  type PlaceholderValue
+} from './placeholders.js'
 import type { PropertyIndex } from './property-index.js'
-import type { MatchedEntry, RawEntry, Source } from './sources/source.js'
+import type { ConfigurationSource, MatchedEntry, RawEntry } from './sources/source.js'
 
 /** An explicitly set property, with its placeholders expanded. */
 export interface ResolvedProperty extends MatchedEntry {
@@ -19,7 +24,7 @@ export interface ResolvedValues {
 }
 
 /** Merges the sources key by key. Later sources take precedence. */
-export function mergeSources(sources: readonly Source[]): Map<string, MatchedEntry> {
+export function mergeSources(sources: readonly ConfigurationSource[]): Map<string, MatchedEntry> {
   const merged = new Map<string, MatchedEntry>()
   for (const { matched } of sources) {
     for (const entry of matched) {
@@ -33,7 +38,7 @@ export function mergeSources(sources: readonly Source[]): Map<string, MatchedEnt
 
 /** Merges the sources and expands the placeholders in their values. */
 export function resolveValues(
-  sources: readonly Source[],
+  sources: readonly ConfigurationSource[],
   index: PropertyIndex,
   env: NodeJS.ProcessEnv
 ): ResolvedValues {
@@ -43,22 +48,27 @@ export function resolveValues(
 
 /** Resolves one list property before the whole configuration has been read. If given, `entry` overrides the value from `sources`. */
 export function resolveList(
-  sources: readonly Source[],
+  sources: readonly ConfigurationSource[],
   name: string,
   index: PropertyIndex,
   env: NodeJS.ProcessEnv,
   entry?: MatchedEntry
 ): readonly string[] {
-  const last: Source = { entries: [], unknown: [], problems: [], matched: entry === undefined ? [] : [entry] }
-  return itemsOf(resolveValues([...sources, last], index, env).set.get(name)?.value ?? [])
+  const last: ConfigurationSource = {
+    entries: [],
+    unknown: [],
+    problems: [],
+    matched: entry === undefined ? [] : [entry]
+  }
+  return toList(resolveValues([...sources, last], index, env).set.get(name)?.value ?? [])
 }
 
-export function itemsOf(value: string | readonly string[]): readonly string[] {
+export function toList(value: string | readonly string[]): readonly string[] {
   return typeof value === 'string' ? parseList(value) : value
 }
 
 /** Returns the entries with unknown keys, which placeholders may still refer to. */
-function freeKeys(sources: readonly Source[]): Map<string, RawEntry> {
+function freeKeys(sources: readonly ConfigurationSource[]): Map<string, RawEntry> {
   const keys = new Map<string, RawEntry>()
   for (const source of sources) {
     const unknown = new Set(source.unknown)
@@ -67,8 +77,8 @@ function freeKeys(sources: readonly Source[]): Map<string, RawEntry> {
   return keys
 }
 
-class Resolution implements Resolver {
-  readonly #done = new Map<string, Replacement & { readonly value: string | readonly string[] }>()
+class Resolution implements PlaceholderResolver {
+  readonly #done = new Map<string, PlaceholderValue & { readonly value: string | readonly string[] }>()
   readonly #problems: string[] = []
   readonly #warnings: string[] = []
 
@@ -107,7 +117,7 @@ class Resolution implements Resolver {
     }
   }
 
-  set(name: string, chain: readonly string[]): Replacement | undefined {
+  set(name: string, chain: readonly string[]): PlaceholderValue | undefined {
     const match = this.index.find(name)
     const entry = match && this.merged.get(match.id)
     if (entry !== undefined) return this.#expand(match!.id, entry, chain)
@@ -141,7 +151,7 @@ class Resolution implements Resolver {
     return result
   }
 
-  #expandFree({ key, value, where }: RawEntry, chain: readonly string[]): Replacement {
+  #expandFree({ key, value, where }: RawEntry, chain: readonly string[]): PlaceholderValue {
     const written = [value ?? ''].flat().join(',')
     const expansion = expandPlaceholders(written, this, enter(chain, key))
     for (const name of expansion.unresolved) this.#warnUnresolved(key, where, name)

@@ -1,18 +1,18 @@
 import convict from 'convict'
-import { formatOf, type Value } from './formats.js'
+import { type PropertyValue, valueFormat } from './formats.js'
 import { mapPrefix, type Property } from './property.js'
 import type { ResolvedProperty } from './resolved-values.js'
 
-export interface Validation {
+export interface ValidationResult {
   /** The values of all properties and map entries, by canonical name. Null if a property is unset and has no default. */
-  readonly values: ReadonlyMap<string, Value | null>
+  readonly values: ReadonlyMap<string, PropertyValue | null>
   readonly problems: readonly string[]
 }
 
 /** Parses and validates the values with convict. Its keys use `/` instead of `.`, because convict treats dots as nesting. */
-export function validate(properties: readonly Property[], set: Iterable<ResolvedProperty>): Validation {
+export function validate(properties: readonly Property[], set: Iterable<ResolvedProperty>): ValidationResult {
   const entries = [...set]
-  const schema: Record<string, convict.SchemaObj<Value | null>> = {}
+  const schema: Record<string, convict.SchemaObj<PropertyValue | null>> = {}
   for (const property of properties) {
     if (mapPrefix(property.name) === undefined) schema[schemaKey(property.name)] = schemaOf(property)
   }
@@ -28,9 +28,9 @@ export function validate(properties: readonly Property[], set: Iterable<Resolved
   } catch (error) {
     return { values: new Map(), problems: explain(entries, error) }
   }
-  const values = new Map<string, Value | null>()
+  const values = new Map<string, PropertyValue | null>()
   for (const property of properties) values.set(property.name, null)
-  const result = config.getProperties() as Record<string, Value | null>
+  const result = config.getProperties() as Record<string, PropertyValue | null>
   for (const property of properties) {
     if (mapPrefix(property.name) === undefined)
       values.set(property.name, result[schemaKey(property.name)] ?? null)
@@ -43,7 +43,7 @@ function schemaKey(name: string): string {
   return name.replaceAll('.', '/')
 }
 
-function schemaOf(property: Property): convict.SchemaObj<Value | null> {
+function schemaOf(property: Property): convict.SchemaObj<PropertyValue | null> {
   return {
     doc: property.doc,
     format: registered(property) as convict.PredefinedFormat,
@@ -56,7 +56,7 @@ function schemaOf(property: Property): convict.SchemaObj<Value | null> {
 const registeredFormats = new Set<string>()
 
 function registered(property: Property): string {
-  const format = formatOf(property)
+  const format = valueFormat(property)
   if (!registeredFormats.has(format.name)) {
     registeredFormats.add(format.name)
     convict.addFormat({
@@ -80,7 +80,7 @@ function textOrItems({ type }: Property, value: string | readonly string[]): str
 function explain(entries: readonly ResolvedProperty[], error: unknown): string[] {
   const problems: string[] = []
   for (const { match, value, where, secret } of entries) {
-    const format = formatOf(match.property)
+    const format = valueFormat(match.property)
     const text = [value].flat().join(',')
     const parsed = format.parse(text)
     if (parsed !== undefined && format.accepts(parsed)) continue

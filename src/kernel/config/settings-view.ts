@@ -1,13 +1,13 @@
 import { resolve } from 'node:path'
 import type { Settings } from '../settings.js'
-import type { Value } from './formats.js'
+import type { PropertyValue } from './formats.js'
 import { mapPrefix, type Property, type ValueType } from './property.js'
 import type { PropertyIndex } from './property-index.js'
 import type { ResolvedProperty } from './resolved-values.js'
 
 export interface SettingsContents {
   readonly index: PropertyIndex
-  readonly values: ReadonlyMap<string, Value | null>
+  readonly values: ReadonlyMap<string, PropertyValue | null>
   readonly set: ReadonlyMap<string, ResolvedProperty>
   /** The base directory for relative paths. */
   readonly cwd: string
@@ -73,7 +73,7 @@ export class SettingsView implements Settings {
     return this.contents.set.has(this.#property(name).name)
   }
 
-  #read(name: string, types: readonly ValueType[]): Value | undefined {
+  #read(name: string, types: readonly ValueType[]): PropertyValue | undefined {
     const property = this.#property(name)
     if (!types.includes(property.type))
       throw new Error(`${name} is of type ${property.type}; use the matching getter`)

@@ -1,6 +1,6 @@
 import { mapPrefix } from './property.js'
 import type { PropertyIndex } from './property-index.js'
-import type { RawEntry, Source } from './sources/source.js'
+import type { ConfigurationSource, RawEntry } from './sources/source.js'
 import { nearestName } from './suggestion.js'
 
 export interface UnknownKeys {
@@ -12,7 +12,7 @@ export interface UnknownKeys {
 const SUGGESTIONS_MAX = 20
 
 /** Finds unknown keys. Only those under `axoniq` or `myelin` cause a warning, because the files may be shared with other programs. */
-export function findUnknownKeys(sources: readonly Source[], index: PropertyIndex): UnknownKeys {
+export function findUnknownKeys(sources: readonly ConfigurationSource[], index: PropertyIndex): UnknownKeys {
   const warnings: string[] = []
   const others: string[] = []
   for (const entry of sources.flatMap(source => source.unknown)) {

@@ -1,7 +1,7 @@
 import type { Logger as PinoLogger } from 'pino'
 import type { Logger, LogMethod } from '../logger.js'
 import { sanitizeFields, sanitizeText } from './fields.js'
-import { type Level, type LevelTable, rankOf } from './level-table.js'
+import { type Level, type LevelTable, levelRank } from './level-table.js'
 
 export interface LoggerCore {
   readonly levels: LevelTable
@@ -11,7 +11,7 @@ export interface LoggerCore {
 type PinoMethod = 'trace' | 'debug' | 'info' | 'warn' | 'error'
 
 /** Creates a logger with the given bindings. It caches its level until any level in the table changes. */
-export function boundLogger(core: LoggerCore, bindings: Readonly<Record<string, unknown>>): Logger {
+export function createBoundLogger(core: LoggerCore, bindings: Readonly<Record<string, unknown>>): Logger {
   const name = sanitizeText(String(bindings.logger))
   const { logger: _, ...fields } = bindings
   // Always derive from the root logger: pino writes a field twice if both parent and child define it.
@@ -21,7 +21,7 @@ export function boundLogger(core: LoggerCore, bindings: Readonly<Record<string, 
   let version = -1
   let rank = 0
   const method = (pinoMethod: PinoMethod): LogMethod => {
-    const ownRank = rankOf(pinoMethod.toUpperCase() as Level)
+    const ownRank = levelRank(pinoMethod.toUpperCase() as Level)
     return (first: object | string, message?: string) => {
       if (version !== levels.version) {
         version = levels.version
@@ -38,6 +38,6 @@ export function boundLogger(core: LoggerCore, bindings: Readonly<Record<string, 
     info: method('info'),
     warn: method('warn'),
     error: method('error'),
-    child: more => boundLogger(core, { ...bindings, ...more })
+    child: more => createBoundLogger(core, { ...bindings, ...more })
   }
 }

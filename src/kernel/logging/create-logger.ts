@@ -2,7 +2,7 @@ import { pid } from 'node:process'
 import { isMainThread, threadId } from 'node:worker_threads'
 import { type Logger as PinoLogger, pino } from 'pino'
 import type { Settings } from '../settings.js'
-import { boundLogger } from './bound-logger.js'
+import { createBoundLogger } from './bound-logger.js'
 import { ConsoleOutput, type LogStream } from './console-output.js'
 import { type Level, LevelTable, parseLevel } from './level-table.js'
 import { type LogFiles, openLogFiles, type WarningReporter } from './log-files.js'
@@ -25,7 +25,7 @@ export function createLogger(
   const files = openLogFiles(settings, cwd, (fields, message) => report(fields, message))
   const records = new Map<Level, number>()
   const write = writer(settings, console, files, records)
-  const logger = boundLogger({ levels, pino: createPino(write) }, { logger: DEFAULT_NAME })
+  const logger = createBoundLogger({ levels, pino: createPino(write) }, { logger: DEFAULT_NAME })
   report = logger.child({ logger: OWN_NAME }).warn
   for (const warning of early) report(...warning)
   return {

@@ -3,7 +3,7 @@ export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'
 export type Level = (typeof LEVELS)[number]
 
 /** Returns the index of a level in `LEVELS`. A record is written if its rank is at least that of its logger. */
-export function rankOf(level: Level): number {
+export function levelRank(level: Level): number {
   return LEVELS.indexOf(level)
 }
 
@@ -61,7 +61,7 @@ export class LevelTable {
   }
 
   rank(name: string): number {
-    return rankOf(this.#effective(name))
+    return levelRank(this.#effective(name))
   }
 
   entries(): Map<string, LoggerLevel> {
@@ -93,7 +93,7 @@ export class LevelTable {
     if (entry === undefined || key === ROOT_KEY) return entry?.level
     const isOverridden = withAncestors(key).some(above => above !== key && this.#configured.has(above))
     const root = this.#configured.get(ROOT_KEY)
-    const isRootMoreVerbose = root !== undefined && rankOf(root.level) < rankOf(entry.level)
+    const isRootMoreVerbose = root !== undefined && levelRank(root.level) < levelRank(entry.level)
     return isOverridden || isRootMoreVerbose ? undefined : entry.level
   }
 }

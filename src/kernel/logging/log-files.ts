@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import type { Settings } from '../settings.js'
-import { type LogbackFiles, logbackFiles } from './logback.js'
+import { type LogbackFiles, readLogbackFiles } from './logback.js'
 import { RotatingFile } from './rotating-file.js'
 
 export interface LogFiles {
@@ -43,7 +43,7 @@ function findLogbackFiles(
 ): LogbackFiles | undefined {
   const location = settings.string('logging.config')
   if (location === undefined) return undefined
-  const files = logbackFiles(location, cwd)
+  const files = readLogbackFiles(location, cwd)
   const instead =
     'Logback configuration in logging.config is not supported, except for file names; use logging.file.name and logging.format'
   report({ config: location, mainFile: files?.main, auditFile: files?.audit }, instead)

@@ -14,7 +14,7 @@ const FILE_BYTES_MAX = 1024 * 1024
  * Extracts the likely paths of the main log and the audit log from a Logback configuration. Paths that contain variables fall back to the
  * conventional names. Returns undefined if the file is missing or unreadable.
  */
-export function logbackFiles(path: string, cwd: string): LogbackFiles | undefined {
+export function readLogbackFiles(path: string, cwd: string): LogbackFiles | undefined {
   const xml = readXml(path)
   if (xml === undefined) return undefined
   const files = [...xml.matchAll(/<file>\s*([^<\s]+)\s*<\/file>/gi)].map(match => match[1]!)

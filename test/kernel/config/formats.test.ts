@@ -1,17 +1,17 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { formatOf, parseDuration, type Value } from '../../../src/kernel/config/formats.js'
+import { type PropertyValue, parseDuration, valueFormat } from '../../../src/kernel/config/formats.js'
 import type { Property } from '../../../src/kernel/config/property.js'
 
-function readValue(property: Partial<Property>, text: string): Value | undefined {
-  const format = formatOf({ name: 'a.b', group: '', doc: '', default: null, type: 'string', ...property })
+function readValue(property: Partial<Property>, text: string): PropertyValue | undefined {
+  const format = valueFormat({ name: 'a.b', group: '', doc: '', default: null, type: 'string', ...property })
   const value = format.parse(text)
   return value !== undefined && format.accepts(value) ? value : undefined
 }
 
 interface Case {
   readonly property: Partial<Property>
-  readonly good: Readonly<Record<string, Value>>
+  readonly good: Readonly<Record<string, PropertyValue>>
   readonly bad: readonly string[]
 }
 
@@ -137,6 +137,6 @@ t.test('an explicit unit overrides the default unit of a duration property', asy
 
 t.test('equal properties share a format, properties with different bounds do not', async t => {
   const base: Property = { name: 'a', group: '', doc: '', default: null, type: 'int' }
-  t.equal(formatOf(base), formatOf({ ...base, name: 'b' }))
-  t.not(formatOf(base), formatOf({ ...base, min: 1 }))
+  t.equal(valueFormat(base), valueFormat({ ...base, name: 'b' }))
+  t.not(valueFormat(base), valueFormat({ ...base, min: 1 }))
 })

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import t from 'tap'
-import { formatOf } from '../../../src/kernel/config/formats.js'
+import { valueFormat } from '../../../src/kernel/config/formats.js'
 import { environmentName, PROPERTY_TABLE, settingsFrom } from '../../../src/kernel/config/index.js'
 import { mapPrefix, type Property } from '../../../src/kernel/config/property.js'
 import { PropertyIndex } from '../../../src/kernel/config/property-index.js'
@@ -34,9 +34,9 @@ t.test('every property has its default', async t => {
   const settings = settingsFrom({}) as Settings<string>
   for (const property of plain) {
     const { name, default: written } = property
-    const expected = written === null ? undefined : formatOf(property).parse(written)
+    const expected = written === null ? undefined : valueFormat(property).parse(written)
     if (written !== null)
-      t.ok(formatOf(property).accepts(expected), `${name}: the default ${written} is valid`)
+      t.ok(valueFormat(property).accepts(expected), `${name}: the default ${written} is valid`)
     t.notOk(settings.isSet(name), `${name} is not set`)
     if (property.type === 'path' || property.inherits !== undefined) continue
     t.same(read(settings, property), expected ?? emptyOf(property), name)

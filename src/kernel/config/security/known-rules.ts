@@ -6,7 +6,7 @@ import {
   type RuleOutcome,
   refuse,
   type SecurityRule,
-  type Setting,
+  type SecuritySetting,
   unsupportedEncryption,
   unsupportedLogin,
   warn
@@ -77,7 +77,7 @@ export const KNOWN_RULES: readonly SecurityRule[] = [
 
 /** Evaluates a TLS setting for a port without TLS. `isExplicitlyDisabled` means that TLS is set to false rather than left unset. */
 function withoutTls(
-  { id, value }: Setting,
+  { id, value }: SecuritySetting,
   isExplicitlyDisabled: boolean,
   ports: string,
   remedy: string
@@ -95,7 +95,10 @@ function withoutTls(
   return warn(`has no effect because TLS is disabled on ${ports}. ${remedy}, or remove this property`)
 }
 
-function evaluateToken({ value }: Setting, { hasAccessControl }: ActiveProtections): RuleOutcome | undefined {
+function evaluateToken(
+  { value }: SecuritySetting,
+  { hasAccessControl }: ActiveProtections
+): RuleOutcome | undefined {
   if (!hasAccessControl)
     return warn(
       `has no effect because access control is disabled, so anyone has full access. ${ENABLE_ACCESS_CONTROL}, or remove this property`

@@ -3,7 +3,7 @@ import type { Settings } from '../../settings.js'
 import { normalizeEnvironmentName } from '../key.js'
 import type { PropertyName } from '../property-table.js'
 import type { ResolvedValues } from '../resolved-values.js'
-import type { MatchedEntry, RawEntry, Source } from '../sources/source.js'
+import type { ConfigurationSource, MatchedEntry, RawEntry } from '../sources/source.js'
 import { nearestName } from '../suggestion.js'
 import { findExposures } from './exposures.js'
 import { KNOWN_RULES } from './known-rules.js'
@@ -13,7 +13,7 @@ import {
   type RuleOutcome,
   refuse,
   type SecurityRule,
-  type Setting,
+  type SecuritySetting,
   warn
 } from './rule.js'
 import { tlsEnabledBy } from './tls-settings.js'
@@ -51,7 +51,7 @@ const SHORT_KEY_LENGTH = 12
 export function reviewSecurity(
   settings: Settings,
   resolved: ResolvedValues,
-  sources: readonly Source[]
+  sources: readonly ConfigurationSource[]
 ): SecurityReview {
   const protection: ActiveProtections = {
     settings,
@@ -93,14 +93,14 @@ export function reviewSecurity(
 
 function applyRules(
   rules: readonly SecurityRule[],
-  setting: Setting,
+  setting: SecuritySetting,
   protection: ActiveProtections
 ): RuleOutcome | undefined {
   return rules.find(({ keys }) => keys.test(setting.id))?.evaluate(setting, protection)
 }
 
 /** Detects a security property that is misspelled or has the wrong prefix. */
-function evaluateTypo(setting: Setting, { set }: ResolvedValues): RuleOutcome | undefined {
+function evaluateTypo(setting: SecuritySetting, { set }: ResolvedValues): RuleOutcome | undefined {
   const meant =
     isDisabledValue(setting.value) || isWildcard(setting.value) ? undefined : switchMeantBy(setting)
   if (meant === undefined) return undefined
@@ -111,7 +111,7 @@ function evaluateTypo(setting: Setting, { set }: ResolvedValues): RuleOutcome | 
   )
 }
 
-function switchMeantBy({ id, key }: Setting): string | undefined {
+function switchMeantBy({ id, key }: SecuritySetting): string | undefined {
   if (/accesscontrolenabled?$/.test(id)) return SWITCHES[0]
   // Clients that share the file use `axon.axonserver.ssl-enabled`, but nothing under `ssl.`.
   const name = key.replace(/^axon\.axonserver\.(?=ssl\.)/i, 'axoniq.axonserver.')
@@ -119,7 +119,10 @@ function switchMeantBy({ id, key }: Setting): string | undefined {
 }
 
 /** Yields protections that one source enables and a higher-priority source blanks out, such as an unfilled template variable. */
-function* blankedSwitches(sources: readonly Source[], { set }: ResolvedValues): Generator<MatchedEntry> {
+function* blankedSwitches(
+  sources: readonly ConfigurationSource[],
+  { set }: ResolvedValues
+): Generator<MatchedEntry> {
   const entries = sources.flatMap(({ matched }) => matched)
   for (const name of SWITCHES.filter(name => !set.has(name))) {
     const own = entries.filter(({ match }) => match.name === name)
@@ -128,7 +131,7 @@ function* blankedSwitches(sources: readonly Source[], { set }: ResolvedValues): 
 }
 
 /** Returns the unknown keys by id, each with the entry (or the list items) from the highest-priority source that sets it. */
-function unknownEntries(sources: readonly Source[]): Map<string, RawEntry[]> {
+function unknownEntries(sources: readonly ConfigurationSource[]): Map<string, RawEntry[]> {
   const strongest = new Map<string, RawEntry[]>()
   for (const { unknown, foreign = [] } of sources) {
     const own = new Map<string, RawEntry[]>()

@@ -1,7 +1,7 @@
 import type { Settings } from '../../settings.js'
 
 /** A configured key and its effective value. */
-export interface Setting {
+export interface SecuritySetting {
   /** The key in lowercase, without separators or list index, so that all spellings match: `serversslclientauth`. */
   readonly id: string
   /** The key as written. */
@@ -30,7 +30,7 @@ export interface RuleOutcome {
  */
 export interface SecurityRule {
   readonly keys: RegExp
-  evaluate(setting: Setting, protection: ActiveProtections): RuleOutcome | undefined
+  evaluate(setting: SecuritySetting, protection: ActiveProtections): RuleOutcome | undefined
 }
 
 /** Returns an outcome that prevents startup, for a setting that cannot be ignored safely. */
@@ -61,7 +61,7 @@ export function unsupportedLogin({ hasAccessControl }: ActiveProtections): RuleO
 }
 
 /** Evaluates a setting for encryption at rest, which is unsupported. */
-export function unsupportedEncryption({ value }: Setting): RuleOutcome | undefined {
+export function unsupportedEncryption({ value }: SecuritySetting): RuleOutcome | undefined {
   if (isDisabledValue(value)) return undefined
   return refuse(
     'requests encryption at rest, which Myelin does not support. Use encrypted volumes, and remove this property'

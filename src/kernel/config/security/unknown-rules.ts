@@ -7,7 +7,7 @@ import {
   type RuleOutcome,
   refuse,
   type SecurityRule,
-  type Setting,
+  type SecuritySetting,
   unsupportedEncryption,
   unsupportedLogin,
   warn
@@ -195,7 +195,7 @@ export const UNKNOWN_RULES: readonly SecurityRule[] = [
 ]
 
 function evaluateUnknownProtection(
-  { id, value }: Setting,
+  { id, value }: SecuritySetting,
   { hasGrpcTls, hasHttps }: ActiveProtections
 ): RuleOutcome | undefined {
   const isSwitchedOn = /^(true|yes|on|need|required?)$/i.test(value)
@@ -211,7 +211,10 @@ function evaluateUnknownProtection(
 }
 
 /** The actuator's port shares the TLS settings of the HTTP port, but never requests a client certificate. */
-function evaluateActuatorTls(setting: Setting, protection: ActiveProtections): RuleOutcome | undefined {
+function evaluateActuatorTls(
+  setting: SecuritySetting,
+  protection: ActiveProtections
+): RuleOutcome | undefined {
   const { id, value } = setting
   if (isDisabledValue(value) || (id.endsWith('clientauth') && /^want$/i.test(value))) return undefined
   if (/ssl(enabled|keystore|certificate)$/.test(id))

@@ -1,6 +1,6 @@
 import { ConfigurationError } from '../configuration-error.js'
 import type { PropertyIndex } from '../property-index.js'
-import { matchEntries, type RawEntry, type Source } from './source.js'
+import { type ConfigurationSource, matchEntries, type RawEntry } from './source.js'
 import { flattenTree } from './tree.js'
 
 /** Variables that look like properties but have a different purpose. */
@@ -17,7 +17,7 @@ const OTHER_MEANING = new Set([
 /** Unknown variables in these namespaces may be intended either for Myelin or for another program. */
 const SHARED_NAMESPACES = /^(axonserver|spring|management|server|security|grpc[._]server)[._-]/i
 
-export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): Source {
+export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): ConfigurationSource {
   const entries: RawEntry[] = []
   for (const [name, value] of Object.entries(env)) {
     if (value === undefined || OTHER_MEANING.has(name) || isServiceLink(name, value)) continue

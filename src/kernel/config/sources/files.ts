@@ -2,9 +2,9 @@ import { readFileSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { ConfigurationError } from '../configuration-error.js'
 import type { PropertyIndex } from '../property-index.js'
-import { type Location, profileVariant } from './locations.js'
+import { type ConfigurationLocation, profileVariant } from './locations.js'
 import { parseProperties } from './properties-file.js'
-import { matchFileEntries, type Source } from './source.js'
+import { type ConfigurationSource, matchFileEntries } from './source.js'
 import { parseYaml } from './yaml-file.js'
 
 /** Within one directory, later extensions take precedence. */
@@ -19,14 +19,14 @@ export interface FileReader {
 }
 
 /** A file, or one of the documents in it. */
-export interface FileSource extends Source {
+export interface FileSource extends ConfigurationSource {
   /** The absolute path of the file. */
   readonly path: string
   readonly profiles: readonly string[] | undefined
 }
 
-export function fileReader(
-  locations: readonly Location[],
+export function createFileReader(
+  locations: readonly ConfigurationLocation[],
   baseName: string,
   cwd: string,
   index: PropertyIndex
@@ -44,7 +44,7 @@ export function fileReader(
   }
 }
 
-type File = Omit<Location, 'kind'>
+type File = Omit<ConfigurationLocation, 'kind'>
 
 function readConfigurationFile({ path, format }: File, cwd: string, index: PropertyIndex): FileSource[] {
   const label = labelOf(path, cwd)

@@ -2,11 +2,11 @@ import type { PropertyIndex } from '../property-index.js'
 import { mergeSources, resolveList } from '../resolved-values.js'
 import { parseArguments, parseJavaOptions } from './arguments.js'
 import { parseJson, readEnvironment } from './environment.js'
-import { fileReader } from './files.js'
+import { createFileReader } from './files.js'
 import { type FileSearch, readDocuments } from './imports.js'
 import { findLocations } from './locations.js'
 import { activeProfiles } from './profiles.js'
-import { matchFileEntries, type RawEntry, type Source } from './source.js'
+import { type ConfigurationSource, matchFileEntries, type RawEntry } from './source.js'
 
 /** The inputs from which the configuration is read. */
 export interface ConfigurationInputs {
@@ -18,10 +18,11 @@ export interface ConfigurationInputs {
 }
 
 /** Reads all configuration sources, in order of increasing precedence. */
-export function gatherSources(inputs: ConfigurationInputs, index: PropertyIndex): Source[] {
+export function gatherSources(inputs: ConfigurationInputs, index: PropertyIndex): ConfigurationSource[] {
   const { cwd, env, file } = inputs
   const nonFile = readNonFileSources(inputs, index)
-  const setting = (sources: readonly Source[], name: string) => resolveList(sources, name, index, env)
+  const setting = (sources: readonly ConfigurationSource[], name: string) =>
+    resolveList(sources, name, index, env)
   const locations = findLocations({
     cwd,
     file,
@@ -47,7 +48,7 @@ const ADDITIONAL_LOCATION = 'spring.config.additional-location'
 const NAME = 'spring.config.name'
 const UNREAD = 'Files that may contain security settings would not be read.'
 
-function* misplacedLocations(files: readonly Source[]): Generator<string> {
+function* misplacedLocations(files: readonly ConfigurationSource[]): Generator<string> {
   for (const { match, value, where } of files.flatMap(({ matched }) => matched)) {
     if (value.length > 0 && (match.name === LOCATION || match.name === ADDITIONAL_LOCATION))
       yield `${match.name} (${where}) has no effect inside a file. ${UNREAD} Use spring.config.import instead.`
@@ -55,18 +56,18 @@ function* misplacedLocations(files: readonly Source[]): Generator<string> {
 }
 
 function* unusedNames(
-  sources: readonly Source[],
+  sources: readonly ConfigurationSource[],
   { locations, baseName, index, env, cwd }: FileSearch
 ): Generator<string> {
   const directories = locations.filter(({ kind }) => kind === 'directory')
-  const hasFiles = (name: string) => fileReader(directories, name, cwd, index).base().length > 0
+  const hasFiles = (name: string) => createFileReader(directories, name, cwd, index).base().length > 0
   if (!resolveList(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
   const { where } = mergeSources(sources).get(NAME)!
   yield `${NAME} (${where}) works only on the command line, and only with a single name. ${UNREAD} Pass --${NAME}=<name>, or remove it.`
 }
 
 function* lateProfiles(
-  sources: readonly Source[],
+  sources: readonly ConfigurationSource[],
   profiles: readonly string[],
   index: PropertyIndex,
   env: NodeJS.ProcessEnv
@@ -77,8 +78,8 @@ function* lateProfiles(
 
 /** The sources other than files: environment variables, system properties, inline JSON and arguments. */
 interface NonFileSources {
-  readonly all: readonly Source[]
-  readonly options: Source
+  readonly all: readonly ConfigurationSource[]
+  readonly options: ConfigurationSource
 }
 
 function readNonFileSources({ argv, env }: ConfigurationInputs, index: PropertyIndex): NonFileSources {

@@ -1,17 +1,17 @@
 import { dirname } from 'node:path'
 import type { PropertyIndex } from '../property-index.js'
 import { resolveList } from '../resolved-values.js'
-import { type FileSource, fileReader } from './files.js'
-import { type Location, resolveLocations } from './locations.js'
-import { isActive } from './profiles.js'
-import type { Source } from './source.js'
+import { createFileReader, type FileSource } from './files.js'
+import { type ConfigurationLocation, resolveLocations } from './locations.js'
+import { matchesProfiles } from './profiles.js'
+import type { ConfigurationSource } from './source.js'
 
 export interface FileSearch {
-  readonly locations: readonly Location[]
+  readonly locations: readonly ConfigurationLocation[]
   /** The name of the files to read from a directory, without extension. */
   readonly baseName: string
   /** The sources other than files. */
-  readonly nonFileSources: readonly Source[]
+  readonly nonFileSources: readonly ConfigurationSource[]
   readonly index: PropertyIndex
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
@@ -28,17 +28,17 @@ export function readDocuments(search: FileSearch, profiles: readonly string[] | 
   const documents: FileSource[] = []
   const seen = new Set<string>()
 
-  const read = (locations: readonly Location[]): void => {
-    const reader = fileReader(locations, baseName, cwd, index)
+  const read = (locations: readonly ConfigurationLocation[]): void => {
+    const reader = createFileReader(locations, baseName, cwd, index)
     const found = [...reader.base(), ...(profiles ?? []).flatMap(profile => reader.forProfile(profile))]
-    for (const document of found.filter(({ profiles: condition }) => isActive(condition, profiles))) {
+    for (const document of found.filter(({ profiles: condition }) => matchesProfiles(condition, profiles))) {
       seen.add(document.path)
       documents.push(document)
       readImports(document, dirname(document.path))
     }
   }
 
-  const readImports = ({ matched }: Source, directory: string): void => {
+  const readImports = ({ matched }: ConfigurationSource, directory: string): void => {
     const entry = matched.find(({ match }) => match.name === IMPORT)
     if (entry === undefined) return
     const written = resolveList([...documents, ...nonFileSources], IMPORT, index, env, entry)

@@ -3,7 +3,7 @@ import { basename, dirname, extname, join, resolve } from 'node:path'
 import { ConfigurationError } from '../configuration-error.js'
 
 /** A configuration file, or a directory to search for such files. Later locations take precedence. */
-export interface Location {
+export interface ConfigurationLocation {
   readonly kind: 'directory' | 'file'
   readonly path: string
   /** An extension that overrides the file's own when choosing the parser, such as `.yaml` from `secrets[.yaml]`. */
@@ -25,7 +25,7 @@ export interface LocationOptions {
   readonly additional: readonly string[]
 }
 
-export function findLocations({ cwd, file, location, additional }: LocationOptions): Location[] {
+export function findLocations({ cwd, file, location, additional }: LocationOptions): ConfigurationLocation[] {
   if (file !== undefined) return readPath(resolve(cwd, file), file, `The file ${file} does not exist.`)
   const usual = location.length > 0 ? location : ['optional:./', 'optional:./config/', 'optional:./config/*/']
   return [
@@ -46,7 +46,7 @@ export function resolveLocations(
   origin: string,
   cwd: string,
   base = cwd
-): Location[] {
+): ConfigurationLocation[] {
   return values
     .flatMap(group => group.split(';'))
     .flatMap(item => {
@@ -79,7 +79,7 @@ export function profileVariant(file: string, profile: string): string {
 }
 
 /** Expands wildcards in a path. If the path does not exist, throws with the message `missing`, unless that is undefined. */
-function readPath(path: string, written: string, missing: string | undefined): Location[] {
+function readPath(path: string, written: string, missing: string | undefined): ConfigurationLocation[] {
   if (basename(path) === '*') return subdirectories(dirname(path))
   if (basename(dirname(path)) === '*')
     return subdirectories(dirname(dirname(path))).flatMap(directory =>
@@ -104,7 +104,7 @@ function statOf(path: string, written: string): Stats | undefined {
  * Lists subdirectories in alphabetical order. Skips hidden directories, which Kubernetes creates next to mounted files, and lost+found,
  * which only root can read.
  */
-function subdirectories(parent: string): Location[] {
+function subdirectories(parent: string): ConfigurationLocation[] {
   if (!isDirectory(parent)) return []
   return namesIn(parent)
     .filter(name => !name.startsWith('.') && name !== 'lost+found')

@@ -1,7 +1,7 @@
 import { normalizeEnvironmentName } from '../key.js'
 import type { PropertyIndex } from '../property-index.js'
-import { itemsOf, resolveList, resolveValues } from '../resolved-values.js'
-import type { Source } from './source.js'
+import { resolveList, resolveValues, toList } from '../resolved-values.js'
+import type { ConfigurationSource } from './source.js'
 
 const INCLUDE = 'spring.profiles.include'
 const GROUP = 'spring.profiles.group.<profile>'
@@ -11,7 +11,7 @@ const GROUP = 'spring.profiles.group.<profile>'
  * are neither. Each profile is followed by the members of its group.
  */
 export function activeProfiles(
-  sources: readonly Source[],
+  sources: readonly ConfigurationSource[],
   index: PropertyIndex,
   env: NodeJS.ProcessEnv
 ): string[] {
@@ -24,21 +24,21 @@ export function activeProfiles(
     const group = groups.find(
       ({ match }) => normalizeEnvironmentName(match.mapKey!) === normalizeEnvironmentName(profile)
     )
-    for (const member of itemsOf(group?.value ?? [])) activate(member)
+    for (const member of toList(group?.value ?? [])) activate(member)
   }
   // Unlike other properties, includes accumulate across sources.
   const included = sources.flatMap(({ matched }) => matched.filter(({ match }) => match.name === INCLUDE))
   const named = [
     ...included.flatMap(entry => resolveList(sources, INCLUDE, index, env, entry)),
-    ...itemsOf(set.get('spring.profiles.active')?.value ?? [])
+    ...toList(set.get('spring.profiles.active')?.value ?? [])
   ]
-  const defaults = itemsOf(set.get('spring.profiles.default')?.value ?? 'default')
+  const defaults = toList(set.get('spring.profiles.default')?.value ?? 'default')
   for (const profile of named.length > 0 ? named : defaults) activate(profile)
   return [...profiles]
 }
 
 /** Returns whether a document with this profile condition applies. Until `profiles` is known, only unconditional documents do. */
-export function isActive(
+export function matchesProfiles(
   condition: readonly string[] | undefined,
   profiles: readonly string[] | undefined
 ): boolean {

@@ -10,7 +10,7 @@ export interface RawEntry {
 }
 
 /** The entries of one configuration source, matched against the property table. */
-export interface Source {
+export interface ConfigurationSource {
   readonly entries: readonly RawEntry[]
   readonly unknown: readonly RawEntry[]
   /** Unknown environment variables that may belong to other programs. They matter only if they look like security settings. */
@@ -29,7 +29,7 @@ export interface MatchedEntry {
 type Finder = (key: string) => PropertyMatch | undefined
 
 /** Matches the entries of one source to properties. If the source sets a property twice, the last entry wins. */
-export function matchEntries(entries: readonly RawEntry[], find: Finder): Source {
+export function matchEntries(entries: readonly RawEntry[], find: Finder): ConfigurationSource {
   const matched = new Map<string, MatchedEntry>()
   const lists = new Map<
     string,
@@ -49,7 +49,7 @@ export function matchEntries(entries: readonly RawEntry[], find: Finder): Source
   return { entries, matched: [...matched.values()], unknown, problems }
 }
 
-export function matchFileEntries(entries: readonly RawEntry[], index: PropertyIndex): Source {
+export function matchFileEntries(entries: readonly RawEntry[], index: PropertyIndex): ConfigurationSource {
   return matchEntries(entries, key => index.find(key))
 }
 
