@@ -13,6 +13,7 @@ export interface Services {
   all<T>(token: Token<T>): readonly T[]
 }
 
+/** Binds services and contributions during `register`. */
 export interface ServiceRegistry {
   /** Binds a service. Throws KERNEL_SERVICE_BOUND_TWICE if the token is already bound. */
   bind<T>(token: Token<T>, factory: (services: Services) => T): void
@@ -20,12 +21,14 @@ export interface ServiceRegistry {
   add<T>(token: Token<T>, factory: (services: Services) => T): void
 }
 
+/** The argument of a plugin's `register`. */
 export interface RegisterContext<Own extends string = never> {
   readonly services: ServiceRegistry
   readonly settings: Settings<Own>
   readonly log: Logger
 }
 
+/** The argument of a plugin's `start` and `stop`. */
 export interface PluginContext<Own extends string = never> {
   readonly services: Services
   readonly settings: Settings<Own>
@@ -69,9 +72,13 @@ export interface Plugin<State = unknown, Own extends string = never> {
   /** The semver range of Myelin versions that this plugin supports. */
   readonly kernel: string
   readonly owns?: OwnedProperties
+  /** The properties that this plugin declares. */
   readonly config?: readonly PropertyDeclaration[]
+  /** Services that this plugin binds in `register`. */
   readonly provides?: readonly Token<unknown>[]
+  /** Services that must exist. Their providers start before this plugin. */
   readonly requires?: readonly Token<unknown>[]
+  /** Services that this plugin uses if they exist. Their providers start before this plugin. */
   readonly optional?: readonly Token<unknown>[]
   /** Extension points that this plugin contributes to. */
   readonly extends?: readonly Token<unknown>[]

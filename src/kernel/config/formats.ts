@@ -15,6 +15,7 @@ export interface ValueFormat {
 
 const formats = new Map<string, ValueFormat>()
 
+/** Returns the format of a property. Properties with the same type and bounds share one instance. */
 export function valueFormat(property: Property): ValueFormat {
   const name = formatName(property)
   const known = formats.get(name)

@@ -51,6 +51,7 @@ const row =
     ...options
   })
 
+/** Defines a string property. The other helpers below do the same for their types. */
 export const text = row('string')
 export const flag = row('boolean')
 /** Defines a lenient boolean: any value other than false, no, off or 0 enables it. */

@@ -21,7 +21,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
     run: async (_args, client) => {
       const entries = await client.get<QuarantineStatus[]>(PATH, LIST_MS_MAX)
       if (client.isJson) return `${JSON.stringify(entries)}\n`
-      return entries.map(describe).join('') || 'The quarantine of this node is empty.\n'
+      return entries.map(describe).join('') || "This node's quarantine is empty.\n"
     }
   },
   {

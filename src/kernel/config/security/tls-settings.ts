@@ -32,6 +32,6 @@ export function excludesTls12(value: string): boolean {
   return value !== '' && !value.split(',').some(name => /^(TLS|all|TLSv1\.2)$/i.test(name.trim()))
 }
 
-export const ENABLE_GRPC_TLS = 'Set axoniq.axonserver.ssl.enabled=true, with a certificate and its key'
+export const ENABLE_GRPC_TLS = 'Set axoniq.axonserver.ssl.enabled=true, along with a certificate and its key'
 export const ENABLE_HTTPS =
   'Set security.require-ssl=true, with server.ssl.certificate and server.ssl.certificate-private-key'
