@@ -67,7 +67,7 @@ t.test('config check takes a file, properties, or both', async t => {
   t.strictSame((await run('config', 'check', 'a.properties')).check, [[], 'a.properties'])
   t.match(await run('config', 'check', '--a=b', 'a.yml'), { check: [['--a=b'], 'a.yml'] })
   t.match(await run('config', 'check', '--a=b'), { check: [['--a=b'], undefined] })
-  t.match(await run('config', 'check', 'a', 'b'), { exitCode: 2, complaint: /means/ })
+  t.match(await run('config', 'check', 'a', 'b'), { exitCode: 2, complaint: /unexpected argument b/ })
 })
 
 t.test('an unknown command or option gives a clear error and exit code 2', async t => {
