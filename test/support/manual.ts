@@ -25,23 +25,22 @@ export interface StepOptions {
 }
 
 /**
- * Runs the `$ myelin …` lines in sections of docs/operations.md in order, and compares standard output with the lines below each command,
- * if any. Numbers, a version's `-dev` suffix and column widths may differ, and `…` matches any text within a line.
+ * Runs the `$ myelin …` lines in the `console` blocks of how-to guides, in order, and compares standard output with the lines that follow
+ * each one, if any. Numbers, the `-dev` suffix of a version and column widths may differ, and `…` matches any text within a line.
  */
 export class Manual {
   readonly #text: string
   readonly #steps: { readonly command: string; readonly printed: string }[]
 
+  /** @param guides File names in `docs/how-to`. Append `#Heading` to select a single second-level section. */
   constructor(
-    headings: readonly string[],
+    guides: readonly string[],
     private readonly options: ManualOptions
   ) {
-    const sections = manualSections()
-    this.#text = headings
-      .map(heading => sections.get(heading) ?? assert.fail(`no section ${heading}`))
-      .join('')
-    const found = this.#text.matchAll(/^ {4}\$ myelin (.*)\n((?: {4}[^$].*\n)*)/gm)
-    this.#steps = [...found].map(([, command, printed]) => ({ command: command!, printed: printed! }))
+    this.#text = guides.map(readGuide).join('')
+    this.#steps = codeBlocks(this.#text, 'console')
+      .flatMap(block => [...block.matchAll(/^\$ myelin (.*)\n((?:[^$].*\n)*)/gm)])
+      .map(([, command, printed]) => ({ command: command!, printed: printed! }))
   }
 
   /** The commands that have not run yet. A test should finish by asserting that there are none. */
@@ -51,9 +50,7 @@ export class Manual {
 
   /** Returns the first fenced code block in this language. */
   example(language: string): string {
-    return (
-      this.#text.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? assert.fail(`no ${language} example`)
-    )
+    return codeBlocks(this.#text, language)[0] ?? assert.fail(`no ${language} example`)
   }
 
   /** Returns the next command without running it. Use it for `start`, which does not exit. */
@@ -82,10 +79,19 @@ export class Manual {
   }
 }
 
-/** Returns the text of each section of docs/operations.md, keyed by heading. */
-function manualSections(): Map<string, string> {
-  const sections = readFileSync(join(repository, 'docs', 'operations.md'), 'utf8').split(/^## /m)
-  return new Map(sections.map(text => [text.slice(0, text.indexOf('\n')), text]))
+function readGuide(reference: string): string {
+  const [file, heading] = reference.split('#')
+  const text = readFileSync(join(repository, 'docs', 'how-to', file!), 'utf8')
+  if (heading === undefined) return text
+  const section = text.split(/^## /m).find(section => section.startsWith(`${heading}\n`))
+  return section ?? assert.fail(`no section ${reference}`)
+}
+
+/** Returns the fenced blocks of a language, without the indentation that they have inside a list item. */
+function codeBlocks(markdown: string, language: string): string[] {
+  return [...markdown.matchAll(/^( *)```(\w+)\n(.*?)^\1```$/gms)]
+    .filter(match => match[2] === language)
+    .map(([, indent, , block]) => block!.replace(new RegExp(`^${indent}`, 'gm'), ''))
 }
 
 function patternOf(printed: string): RegExp {

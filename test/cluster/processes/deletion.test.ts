@@ -31,7 +31,7 @@ t.test(
     await until('all nodes have joined', async () => (await nodes.contexts('node-1'))[1]?.roles.length === 3)
     await nodes.settled('node-1')
     const { url } = nodes.server('node-1')
-    const manual = new Manual(['Delete, with a way back'], {
+    const manual = new Manual(['delete-or-preserve-a-context.md'], {
       urlOf: () => url,
       localise: command => `${command} -S ${url}`
     })

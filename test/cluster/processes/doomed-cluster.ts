@@ -50,13 +50,14 @@ export class DoomedCluster {
 
   constructor(
     private readonly t: Test,
-    section: string
+    ...sections: string[]
   ) {
     t.teardown(() => Promise.all([this.#clients.stop(), this.nodes.remove()]))
-    this.manual = new Manual([section], {
+    const guides = sections.map(section => `recover-from-quorum-loss.md#${section}`)
+    this.manual = new Manual(guides, {
       urlOf: name => this.nodes.server(name).url,
       localise: async command =>
-        `${command.replace('node-1 -p 8224', `localhost -p ${(await this.nodes.ports('node-1')).internal}`)} -t ${ADMIN_TOKEN}`
+        `${command.replace('-h node-1', `-h localhost -p ${(await this.nodes.ports('node-1')).internal}`)} -t ${ADMIN_TOKEN}`
     })
   }
 

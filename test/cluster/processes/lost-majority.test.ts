@@ -9,7 +9,7 @@ t.test(
   'a cluster recovers from losing two of three nodes under load, and the old nodes cannot return',
   async t => {
     const rescue = t.testdir({ 'node-2': {}, 'node-3': {} })
-    const cluster = new DoomedCluster(t, 'A majority lost for good')
+    const cluster = new DoomedCluster(t, 'Recover the whole cluster', 'Recover at startup')
     const { nodes, manual } = cluster
     await cluster.form('_admin,default,seats')
     await cluster.loseMajority()
@@ -57,7 +57,7 @@ t.test(
 t.test(
   'contexts recover from losing two of three nodes under load, and those nodes return as new members',
   async t => {
-    const cluster = new DoomedCluster(t, 'One context without its majority')
+    const cluster = new DoomedCluster(t, 'Recover a single context')
     const { nodes, manual } = cluster
     await cluster.form('default,seats')
     await cluster.loseMajority()

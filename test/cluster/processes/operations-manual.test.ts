@@ -12,7 +12,7 @@ t.test('the documented commands form, grow and shrink a cluster', async t => {
   await Promise.all([...NAMES, 'node-4'].map(name => nodes.start(name)))
   const first = `-h localhost -p ${(await nodes.ports('node-1')).internal}`
   const manual = new Manual(
-    ['Form it', 'How many nodes', 'Grow, shrink, replace', 'See whether all is well'],
+    ['form-a-cluster.md', 'add-or-remove-nodes.md', 'monitor-a-cluster.md', 'repair-corruption.md'],
     {
       urlOf: name => nodes.server(name).url,
       localise: command =>
@@ -21,11 +21,11 @@ t.test('the documented commands form, grow and shrink a cluster', async t => {
   )
   // These commands are idempotent, so they can be retried if an election interrupts them.
   for (let i = 0; i < 4; i++) await manual.runNext({ eventually: true })
-  await until('the context exists and node-4 has joined', async () => {
+  await until('the context orders exists', async () => {
     await nodes.run('node-1', 'register-context', '-c', 'orders', '-n', 'node-1')
-    const { exitCode } = await nodes.run('node-4', 'register-node', '--no-contexts', ...first.split(' '))
-    return exitCode === 0 && (await nodes.contexts('node-1')).length === 3
+    return (await nodes.contexts('node-1')).length === 3
   })
+  await manual.runNext({ eventually: true })
   const roles = async () =>
     (await nodes.contexts('node-1'))
       .at(-1)!
@@ -36,13 +36,14 @@ t.test('the documented commands form, grow and shrink a cluster', async t => {
   await manual.runNext({ eventually: true })
   await until('node-4 has left', async () => (await roles()) === 'PRIMARY')
   await manual.runNext({ eventually: true })
+  await manual.runNext()
   t.same(manual.remaining, [], 'every command was run')
 })
 
 t.test('the documented template forms a cluster, and the documented recovery.json moves it', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
-  const manual = new Manual(['Form it from a template', 'Move nodes'], {
+  const manual = new Manual(['form-a-cluster-from-a-template.md', 'move-nodes.md'], {
     urlOf: name => nodes.server(name).url
   })
   const template = manual
@@ -61,7 +62,7 @@ t.test('the documented template forms a cluster, and the documented recovery.jso
   await Promise.all(NAMES.map(name => nodes.start(name, { directory: join(root, name) })))
   t.match(
     await exportWith(/shop.*node-1.*node-2.*node-3/s),
-    /orders.*team: sales.*till.*USE_CONTEXT.*userName: admin/s
+    /orders.*team: sales.*checkout.*USE_CONTEXT.*userName: admin/s
   )
 
   const { internal, grpc, http } = await nodes.ports('moved')

@@ -44,7 +44,7 @@ t.test(
       async () => JSON.parse(await get('node-1', '/v1/public')).length === 4
     )
     await nodes.settled('node-1')
-    const manual = new Manual(['Retention'], {
+    const manual = new Manual(['set-up-tiered-storage.md', 'delete-old-events.md'], {
       urlOf: name => nodes.server(name).url,
       localise: command => `${command.replace(/=\d+d/, '=1s')} -S http://node-1:8024`
     })

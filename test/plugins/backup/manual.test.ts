@@ -20,11 +20,11 @@ t.test('the commands in the manual restore a wiped cluster on other hosts', asyn
   })
   const fresh = new ClusterProcesses({ ...SMALL_SEGMENTS, 'axoniq.axonserver.hostname': '127.0.0.1' })
   t.teardown(() => Promise.all([old.remove(), fresh.remove()]))
-  const manual = new Manual(['Back up', 'Restore'], {
+  const manual = new Manual(['back-up.md', 'restore.md'], {
     urlOf: name => (OLD.includes(name) ? old : fresh).server(name).url,
     localise: async command =>
       command
-        .replace('-h new-1 -p 8224', `-h 127.0.0.1 -p ${(await fresh.ports('new-1')).internal}`)
+        .replace('-h new-1', `-h 127.0.0.1 -p ${(await fresh.ports('new-1')).internal}`)
         .replace(' /backups', command.includes('restore') ? ' ../backups' : ' backups')
   })
   const runNext = (directory = root) =>
