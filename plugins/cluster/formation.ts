@@ -111,7 +111,7 @@ async function findTemplate({
   const template = exists ? await readTemplate(file, await readText(fs, file), own) : undefined
   if (template !== undefined || (!exists && !settings.isSet(property))) return template
   const reason = exists ? `does not contain the key ${PREFIX}.cluster-template` : 'does not exist'
-  wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct this and restart the node, or form the cluster in another way (see docs/operations.md)`
+  wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct this and restart the node, or form the cluster in another way (see docs/how-to/form-a-cluster.md)`
   log.warn(wait.unusedTemplate)
   return undefined
 }

@@ -31,7 +31,7 @@ export class ForkedStateError extends Error {
  * context, so no message ever suggests deleting data.
  */
 export const REPLACE_ADVICE =
-  'If all of this node\'s contexts have a leader on another node (check with "myelin contexts" there), it can also rejoin with empty directories: move the old ones aside and keep them until it has caught up. Otherwise it may hold the last replica: delete nothing, and see docs/recovery.md. A SECONDARY may hold the last copy of old events in either case'
+  'If all of this node\'s contexts have a leader on another node (check with "myelin contexts" there), it can also rejoin with empty directories: move the old ones aside and keep them until it has caught up. Otherwise it may hold the last replica: delete nothing, and see docs/how-to/recover-a-data-directory.md. A SECONDARY may hold the last copy of old events in either case'
 
 /** Advice for a member that has lost votes or acknowledged entries, and so must never participate under its old member id again. */
 export const REJOIN_ADVICE =

@@ -16,7 +16,7 @@ export interface IntactReplicaCount {
   readonly desired: number
 }
 
-const MANUAL = 'see "Corruption" in docs/operations.md'
+const MANUAL = 'see docs/how-to/repair-corruption.md'
 
 /** Counts the intact replicas of a context's corrupt events. Returns undefined if no replica is known to be corrupt. */
 export function countIntactReplicas({ members }: ContextFacts): IntactReplicaCount | undefined {

@@ -13,7 +13,7 @@ export interface HistoryFindingSubject {
   readonly registration: (node: string, through: string) => string
 }
 
-const FORKED_HISTORY = 'see "A forked history" in docs/recovery.md'
+const FORKED_HISTORY = 'see docs/how-to/resolve-a-forked-history.md'
 /** Listing more contexts than this would bury the remedy. The node's log has the positions for all of them. */
 const HEADS_MAX = 3
 
@@ -131,7 +131,7 @@ export function describeStateDivergence(
     title: `The state of ${formatList(contexts)} on ${node} differs from the leader's`,
     meaning: `The replicas applied the same log with different results, so they may return different responses. On ${node}, ${positions.join('; ')}`,
     remedy:
-      'Keep all data, report this as a bug, and replace the replica that differs from the majority (see "Replicas whose states differ" in docs/recovery.md)'
+      'Keep all data, report this as a bug, and replace the replica that differs from the majority (see docs/how-to/replace-a-node.md)'
   }
 }
 

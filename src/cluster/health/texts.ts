@@ -13,8 +13,8 @@ import { blockedOperations, describeBlocked, type FindingText, nodeUrl } from '.
 import { hasLostQuorum, isCorruption } from './problems.js'
 import type { Finding, FindingKind } from './report.js'
 
-const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
-const QUORUM_LOSS = 'see "A majority lost for good" in docs/operations.md'
+const LOST_NODES = 'see docs/how-to/handle-node-failures.md'
+const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
 const INTERNAL_PORT = 8224
 
 /** A finding before its title, meaning and remedy have been written. */
@@ -51,7 +51,7 @@ export function describeFinding(subject: FindingSubject, facts: ClusterFacts): F
     return {
       title: `The scrub on ${name} is failing or overdue`,
       meaning: `Corruption on ${name} may go undetected: ${scrubProblem}`,
-      remedy: `Check the disks of ${name}, and see "Corruption" in docs/operations.md`
+      remedy: `Check the disks of ${name}, and see docs/how-to/repair-corruption.md`
     }
   }
   const describeHistory = HISTORY_FINDINGS[subject.kind]
@@ -124,7 +124,7 @@ function describeStorageFailure(
   return {
     title: `The event storage of ${formatList(contexts)} has failed on ${node}`,
     meaning: `${reason}. ${effect}. Other contexts are not affected`,
-    remedy: `Repair or remount the volume on ${node}, and keep the node's journal, which holds the newest events. The replica then resumes automatically. If the files are lost, see "A volume that fails" in docs/operations.md`
+    remedy: `Repair or remount the volume on ${node}, and keep the node's journal, which holds the newest events. The replica then resumes automatically. If the files are lost, see docs/how-to/handle-a-failing-volume.md`
   }
 }
 
@@ -262,7 +262,7 @@ function closedReplicas(
   const affected = facts.contexts.filter(({ context }) => contexts.includes(context))
   const fallback =
     bestSurvivor(affected, facts, false) === undefined
-      ? 'see docs/recovery.md'
+      ? 'see docs/how-to/recover-a-data-directory.md'
       : `recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
   return {
     why: causes.join('. '),
@@ -295,14 +295,13 @@ function describeDegradation(
         meaning:
           'Every reachable replica has offloaded some of them. Appends are not affected, but replays and reads of old aggregates may fail',
         remedy:
-          'Bring back a node that has them, or restore their files from a backup (see "Retention" in docs/operations.md)'
+          'Bring back a node that has them, or restore their files from a backup (see docs/how-to/set-up-tiered-storage.md)'
       }
     case 'deletionSuspended':
       return {
         title: `Deletion by age is suspended in ${formatList(contexts)}`,
         meaning: `Expired events are not being deleted, so disk usage keeps growing. ${suspensions(contexts, facts)}`,
-        remedy:
-          'Fix the cause, and deletion resumes automatically (see "Deletion by age" in docs/operations.md)'
+        remedy: 'Fix the cause, and deletion resumes automatically (see docs/how-to/delete-old-events.md)'
       }
     case 'nodeEmpty':
       return {

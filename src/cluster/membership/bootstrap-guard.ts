@@ -91,7 +91,7 @@ export class BootstrapGuard {
       )
     if (label !== undefined)
       throw new Error(
-        `This node will not bootstrap a cluster, because it has event files of context ${label.name} from cluster ${label.cluster}. Start the other nodes, and it will rejoin them. If there are none, restore its state store and journal, or see docs/recovery.md`
+        `This node will not bootstrap a cluster, because it has event files of context ${label.name} from cluster ${label.cluster}. Start the other nodes, and it will rejoin them. If there are none, restore its state store and journal, or see docs/how-to/recover-a-data-directory.md`
       )
     return undefined
   }

@@ -44,7 +44,7 @@ export class Rejoiner {
   get reason(): string | undefined {
     const { isJournalLost, metadata } = this.options.admin
     if (!isJournalLost) return undefined
-    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#lastFailure}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see "When nodes are lost" in docs/operations.md)`
+    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#lastFailure}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-a-data-directory.md)`
   }
 
   /** Whether the new id has yet to take effect in some group. Continuing a rolling restart before then would cost the quorum. */

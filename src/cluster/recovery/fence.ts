@@ -115,7 +115,7 @@ export class Fence {
   #fencedError(cluster: string, survivor: string): ServerError {
     return new ServerError(
       'AXONIQ-2307',
-      `${survivor} has recovered this cluster from quorum loss without this node, so this node is fenced and must not run with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move its directories aside, start it empty, and register it again. Keep the old directories, because they may hold events that the survivor lacks (see "A majority lost for good" in docs/operations.md)`
+      `${survivor} has recovered this cluster from quorum loss without this node, so this node is fenced and must not run with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move its directories aside, start it empty, and register it again. Keep the old directories, because they may hold events that the survivor lacks (see docs/how-to/recover-from-quorum-loss.md)`
     )
   }
 }

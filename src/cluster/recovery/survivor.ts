@@ -62,7 +62,7 @@ export async function forceSingleNodeCluster(
       if (group === ADMIN_GROUP || !(error instanceof StorageCorruptionError)) throw error
       log.error(
         { group, reason: reasonOf(error) },
-        'this node has no usable replica of a context. Keep the directories of the other nodes, which may hold the only copy of its events (docs/recovery.md). Purging the context recreates it without events'
+        'this node has no usable replica of a context. Keep the directories of the other nodes, which may hold the only copy of its events (see docs/how-to/recover-from-quorum-loss.md). Purging the context recreates it without events'
       )
     })
   }
@@ -101,7 +101,7 @@ export async function assignNewClusterId(
   if (contexts.length > 0)
     log.warn(
       { contexts },
-      'only other nodes have the events of these contexts; keep their directories (docs/operations.md)'
+      'only other nodes have the events of these contexts; keep their directories (see docs/how-to/recover-from-quorum-loss.md)'
     )
 }
 

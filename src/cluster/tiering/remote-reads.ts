@@ -95,7 +95,7 @@ export class RemoteReads {
     this.stats.failures++
     throw new ServerError(
       'AXONIQ-7000',
-      `Events ${summary.segment} to ${summary.nextToken - 1} of context ${name} were offloaded from this node, and no other member can serve them (${[...reasons.values()].join('; ') || 'there are no other members'}). Start a SECONDARY of the context, or see "Retention" in docs/operations.md`,
+      `Events ${summary.segment} to ${summary.nextToken - 1} of context ${name} were offloaded from this node, and no other member can serve them (${[...reasons.values()].join('; ') || 'there are no other members'}). Start a SECONDARY of the context, or see docs/how-to/set-up-tiered-storage.md`,
       { status: GrpcStatus.UNAVAILABLE }
     )
   }

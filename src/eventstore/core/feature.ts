@@ -200,7 +200,7 @@ export interface AppendResult {
   readonly count: number
 }
 
-/** The input to recovery when the log has lost entries whose events are still in the event files (docs/recovery.md). */
+/** The input to recovery when the log has lost entries whose events are still in the event files (docs/reference/start-up-checks.md). */
 export interface LostEntries {
   readonly keySpace: number
   /** The keys as of the checkpoint. Changes are persisted only after `FeatureRecovery.finish`. */

@@ -74,7 +74,7 @@ export const updateContext: AdminCommand = {
   group: 'Context',
   summary: 'change the properties of a context',
   description:
-    'Properties that you do not specify are left unchanged. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see "Retention" in docs/operations.md.',
+    'Properties that you do not specify are left unchanged. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see docs/concepts/retention.md.',
   options: [
     { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
     { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }

@@ -14,7 +14,7 @@ export const continueAlone: AdminCommand = {
   group: 'Cluster',
   summary: 'recover from permanent quorum loss, using the data of one surviving node',
   description:
-    'Send this command to the surviving node. It shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read about quorum loss in docs/operations.md first.',
+    'Send this command to the surviving node. It shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read docs/how-to/recover-from-quorum-loss.md first.',
   options: [
     { flags: '-c, --context <name>', description: 'recover only this context (default: the whole cluster)' },
     {

@@ -8,7 +8,7 @@ export const repair: AdminCommand = {
   group: 'Cluster',
   summary: 'restore events that are corrupt on every replica from a backup, or accept their loss',
   description:
-    'Nodes repair each other automatically, so you need this command only if no replica has the events intact. Send it to the node that "myelin status" names, and read "Corruption" in docs/operations.md first. The exit code is 1 if any corruption remains.',
+    'Nodes repair each other automatically, so you need this command only if no replica has the events intact. Send it to the node that "myelin status" names, and read docs/how-to/repair-corruption.md first. The exit code is 1 if any corruption remains.',
   options: [
     { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
     {

@@ -210,7 +210,7 @@ export class Replica {
     if (this.stateDigest.differsAt === undefined)
       logger.error(
         { group: this.group, index },
-        'the applied state of this replica differs from the leader\'s: see "Replicas whose states differ" in docs/recovery.md'
+        "the applied state of this replica differs from the leader's: see docs/how-to/replace-a-node.md"
       )
   }
 }

@@ -142,7 +142,7 @@ export class ForkGuard {
     if (!this.#logged.has(from))
       logger.error(
         { group: replica.group, member: peers.nodeOf(from), memberIndex: index, lastIndex },
-        'a member has committed entries that this leader is missing, because a node was restored from an older copy. See "A forked history" in docs/recovery.md'
+        'a member has committed entries that this leader is missing, because a node was restored from an older copy. See docs/how-to/resolve-a-forked-history.md'
       )
     this.#logged.add(from)
     return true

@@ -45,7 +45,7 @@ const START: GroupPosition = { index: 0, term: 0 }
  * Reconciles the event files with the log, and returns the checkpoint to open. Opening a context truncates its event files to the
  * checkpoint and replays the log, so the log must first be known to contain the later events. If it has lost some, they are either restored
  * to the log from the files, or the checkpoint is advanced to the end of the files. If the situation is ambiguous, this throws a
- * StorageCorruptionError and changes nothing (docs/recovery.md).
+ * StorageCorruptionError and changes nothing (docs/reference/start-up-checks.md).
  */
 export async function recoverUncheckpointedEvents(
   options: EventRecoveryOptions,
@@ -166,7 +166,7 @@ class EventRecovery {
     if (!this.recoveredLog.isSingleMember(this.#position))
       throw this.#refusal(
         'it holds events that are unknown to both the state store and the journal, and a cluster member accepts events only from the leader',
-        'Stop this node, move the directory away, and restart the node; the context then continues without these events. Keep the directory, because a single node can take the events over (docs/recovery.md)'
+        'Stop this node, move the directory away, and restart the node; the context then continues without these events. Keep the directory, because a single node can take the events over (see docs/how-to/recover-a-data-directory.md)'
       )
     if (!takeOverUnknown) throw unknownEventsError(location.directory, definition.name)
     this.#checkKind(records)

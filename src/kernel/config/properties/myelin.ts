@@ -73,12 +73,12 @@ export const MYELIN_PROPERTIES = [
     text(
       '.cluster.continue-alone',
       null,
-      'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. This node then continues that cluster as its only member. See [Operations](operations.md).'
+      'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. This node then continues that cluster as its only member. See [Recover from quorum loss](../how-to/recover-from-quorum-loss.md).'
     ),
     list(
       '.autocluster.peers',
       null,
-      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it is not in one. This prevents split brain. See [Operations](operations.md).'
+      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it is not in one. This prevents split brain. See [Form a cluster](../how-to/form-a-cluster.md).'
     )
   ]),
   ...group('Replication', 'myelin', [
@@ -187,7 +187,7 @@ export const MYELIN_PROPERTIES = [
     flag(
       '.event.take-over-unknown',
       false,
-      'Let a context adopt event files in its directory that neither the state store nor the journal has a record of. See [Recovery](recovery.md).'
+      'Let a context adopt event files in its directory that neither the state store nor the journal has a record of. See [Recover a data directory](../how-to/recover-a-data-directory.md).'
     ),
     dataSize(
       '.event.unwritten-bytes-max',

@@ -5,7 +5,7 @@ import java.util.concurrent.Executors;
 import org.axonframework.commandhandling.gateway.IntervalRetryScheduler;
 import org.axonframework.commandhandling.gateway.RetryScheduler;
 
-/** Retries commands that never left the application, as docs/operations.md recommends. */
+/** Retries commands that never left the application, as docs/how-to/upgrade.md recommends. */
 final class UnsentCommands {
 
     private UnsentCommands() {
