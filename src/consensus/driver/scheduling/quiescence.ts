@@ -12,7 +12,7 @@ export interface QuiescenceNeeds {
 
 /**
  * Quiesces an idle group: it receives only a fraction of the ticks, so it sends fewer heartbeats and waits longer for them. Messages,
- * proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-idle-groups-rest.md). The leader sets
+ * proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-quiescent-groups.md). The leader sets
  * the quiesce flag in its heartbeats, followers slow down and echo the flag, and then the leader slows down too.
  */
 export class Quiescence {
