@@ -80,7 +80,7 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     operation: 'SEARCH_EVENTS',
     group: 'Events',
     summary: 'Search events or snapshots',
-    details: 'See docs/search.md for the query language.',
+    details: 'See docs/reference/search-language.md for the query language.',
     query: SearchQuery,
     responses: {
       200: describeStream(

@@ -1,4 +1,4 @@
-// Generates docs/command-line.md from the command definitions.
+// Generates docs/reference/command-line.md from the command definitions.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
@@ -8,7 +8,7 @@ const dist = process.env.MYELIN_DIST
 
 export async function outputs() {
   const { ADMIN_COMMANDS, COMMON_OPTIONS } = await import(new URL('src/cli/index.js', dist).href)
-  return [{ path: 'docs/command-line.md', content: document(ADMIN_COMMANDS, COMMON_OPTIONS) }]
+  return [{ path: 'docs/reference/command-line.md', content: document(ADMIN_COMMANDS, COMMON_OPTIONS) }]
 }
 
 function document(commands, commonOptions) {
@@ -28,7 +28,7 @@ The \`myelin\` executable runs the server and administers it. These commands are
 
 * \`myelin start\` runs the server.
 * \`myelin config check\` validates the [configuration](configuration.md).
-* \`myelin certs\` creates [certificates](security.md).
+* \`myelin certs\` creates [certificates](../how-to/enable-tls.md).
 * \`myelin backup\` creates, verifies and restores [backups](../how-to/back-up.md).
 
 The commands on this page call a running server over HTTP. Those that also exist in \`axonserver-cli\` have the same names, options, output and

@@ -1,4 +1,4 @@
-// Generates docs/configuration.md from the property table.
+// Generates docs/reference/configuration.md from the property table.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
@@ -8,7 +8,7 @@ const dist = process.env.MYELIN_DIST
 
 export async function outputs() {
   const module = await import(new URL('src/kernel/config/index.js', dist).href)
-  return [{ path: 'docs/configuration.md', content: document(module) }]
+  return [{ path: 'docs/reference/configuration.md', content: document(module) }]
 }
 
 function document({ PROPERTY_TABLE, environmentName }) {
@@ -145,7 +145,7 @@ An invalid value prevents startup. An unknown key does not, but it causes a warn
 \`myelin.config.strict=true\` to turn warnings into errors.
 
 Security settings are an exception. If ignoring one would leave the node less secure than you asked for, the server refuses to start, whether
-or not the setting is listed on this page. See [Settings fail closed](security.md#settings-fail-closed).`
+or not the setting is listed on this page. See [Settings fail closed](../concepts/security.md#settings-fail-closed).`
 }
 
 const ignoredIntroduction = `## Properties without effect

@@ -1,4 +1,4 @@
-// Generates docs/errors.md from the error tables.
+// Generates docs/reference/errors.md from the error tables.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
@@ -9,7 +9,7 @@ const dist = process.env.MYELIN_DIST
 export async function outputs() {
   const wire = await import(new URL('src/wire/index.js', dist).href)
   const { KERNEL_ERRORS } = await import(new URL('src/kernel/index.js', dist).href)
-  return [{ path: 'docs/errors.md', content: document(wire, KERNEL_ERRORS) }]
+  return [{ path: 'docs/reference/errors.md', content: document(wire, KERNEL_ERRORS) }]
 }
 
 function document({ ERROR_CODES, GrpcStatus }, kernelErrors) {

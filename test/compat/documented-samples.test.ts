@@ -77,7 +77,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
       async t => {
         const [https, grpc] = await freePorts(2)
         const block = (language: string) =>
-          sample('docs/proxies.md', language)
+          sample('docs/how-to/run-behind-a-proxy.md', language)
             .replaceAll('192.0.2.1:443', `127.0.0.1:${https}`)
             .replaceAll('192.0.2.1:8124', `127.0.0.1:${grpc}`)
             .replaceAll(/node-\d:8024/g, `127.0.0.1:${server.httpPort}`)

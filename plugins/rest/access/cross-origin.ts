@@ -3,7 +3,7 @@ import { BadRequest } from '../../../src/wire/index.js'
 import type { IncomingRequest } from '../incoming-request.js'
 
 export const CROSS_ORIGIN_MESSAGE =
-  'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/proxies.md).'
+  'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
 
 /** GETs that count as mutations: they transfer leadership, create a backup, or start a search, whose timing can reveal events. */
 const MUTATING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'])

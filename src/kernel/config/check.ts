@@ -37,7 +37,7 @@ function describe(reading: ConfigurationResult, found: Findings): CheckResult {
     section('Properties without effect', reading.notes),
     section('Properties set', lines),
     section('Notes', found.notes),
-    `${effective.length - set.length} properties use their defaults; see docs/configuration.md.\n`,
+    `${effective.length - set.length} properties use their defaults; see docs/reference/configuration.md.\n`,
     isValid
       ? 'The configuration is valid.\n'
       : `${counted(problems.length, 'error')}, ${counted(warnings.length, 'warning')}.\n`

@@ -6,7 +6,7 @@ export type ValueType = PropertyType | 'switch' | 'choice' | 'durationList'
 
 export type DurationUnit = 'ms' | 's' | 'h'
 
-/** The definition of one property. The table of these drives validation, docs/configuration.md and the tests. */
+/** The definition of one property. The table of these drives validation, docs/reference/configuration.md and the tests. */
 export interface Property<Name extends string = string> {
   /** The canonical kebab-case name. In a map property, `<...>` stands for one variable element, or for several at the end of the name. */
   readonly name: Name

@@ -1,6 +1,6 @@
 import type { GrpcStatus } from '../grpc-status.js'
 
-/** One entry of the error table, from which docs/errors.md and the OpenAPI responses are generated. */
+/** One entry of the error table, from which docs/reference/errors.md and the OpenAPI responses are generated. */
 export interface ErrorDescription {
   readonly name: string
   readonly grpcStatus: GrpcStatus

@@ -92,7 +92,7 @@ export const convertContext: AdminCommand = {
   group: 'Context',
   summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
   description:
-    'The context stays available, and keeps its events, tokens and snapshots. New aggregate events get their position as their sequence number, so sequence numbers will have gaps. Read docs/moving-to-framework-5.md first.',
+    'The context stays available, and keeps its events, tokens and snapshots. New aggregate events get their position as their sequence number, so sequence numbers will have gaps. Read docs/how-to/migrate-to-axon-framework-5.md first.',
   options: [
     { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
     YES_OPTION

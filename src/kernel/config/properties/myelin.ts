@@ -43,13 +43,13 @@ export const MYELIN_PROPERTIES = [
     text(
       '.accesscontrol.previous-internal-token',
       null,
-      'The previous `internal-token`, which is still accepted while you rotate the token across the nodes. See [Security](security.md).',
+      'The previous `internal-token`, which is still accepted while you rotate the token across the nodes. See [Enable access control](../how-to/enable-access-control.md#rotate-tokens).',
       { sensitive: true }
     ),
     list(
       '.http.allowed-hosts',
       null,
-      'Additional host names that browsers may use to reach this node over plain HTTP while access control is disabled, such as the name of a proxy. `*.example.com` allows a whole domain, and `*` allows any name. See [Proxies](proxies.md).'
+      'Additional host names that browsers may use to reach this node over plain HTTP while access control is disabled, such as the name of a proxy. `*.example.com` allows a whole domain, and `*` allows any name. See [Run behind a proxy](../how-to/run-behind-a-proxy.md).'
     )
   ]),
   ...group('TLS', 'myelin', [
@@ -130,7 +130,7 @@ export const MYELIN_PROPERTIES = [
     int(
       '.grpc.max-connections',
       20_000,
-      'Maximum number of open client connections, subject to the open file limit. See [Security](security.md).',
+      'Maximum number of open client connections, subject to the open file limit. See [Limits](limits.md#open-files).',
       { min: 1 }
     ),
     duration(

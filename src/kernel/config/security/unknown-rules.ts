@@ -206,7 +206,7 @@ function evaluateUnknownProtection(
     : isDisabledValue(value) || (/protocols?$/.test(id) && !excludesTls12(value))
   if (asksForNothing) return undefined
   return refuse(
-    'looks like a security setting but is not a known property, so it would provide no protection. Fix it (see docs/security.md), or remove it'
+    'looks like a security setting but is not a known property, so it would provide no protection. Fix it (see docs/concepts/security.md), or remove it'
   )
 }
 

@@ -53,7 +53,7 @@ public final class Enrolments {
                 .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server)
                         .registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(streams)))
                 .messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(
-                        // With several segments, version 5.0.0 seems to skip events after a broken stream ("Versions of Axon Framework" in docs/dcb.md).
+                        // With several segments, version 5.0.0 seems to skip events after a broken stream (see docs/concepts/classic-and-dcb.md).
                         pooled -> pooled.defaults(processor -> processor.initialSegmentCount(1))
                                 .defaultProcessor("projection", handlers -> handlers.autodetected(c -> this)))))
                 .start();
@@ -107,7 +107,7 @@ public final class Enrolments {
         check("no enrolment is stored twice", Set.copyOf(stored).size() == stored.size());
         check("the projection's streams delivered every event, in order and without gaps",
                 eventually(() -> streams.delivered.size() == stored.size()) && streams.isInOrder);
-        // If only this check fails, the framework has skipped events that it received. See "Projections" in docs/dcb.md.
+        // If only this check fails, the framework has skipped events that it received. See "Axon Framework versions" in docs/concepts/classic-and-dcb.md.
         check("the projection agrees with the events", eventually(() -> projected.size() == stored.size()) && projected.containsAll(stored));
         System.out.printf("# %d stored, %d projected, %d confirmed here, %s failed%n", stored.size(), projected.size(), confirmed.size(), failures);
     }
