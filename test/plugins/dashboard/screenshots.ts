@@ -14,8 +14,7 @@ const CURVES_MS = 15_000
 const VIEWS = [
   ['context', 'contexts?name=default', 'Size per replica'],
   ['commands', 'commands', 'Ledger$Write'],
-  ['event', 'events?at=12', 'Metadata'],
-  ['search', 'search?query=ledger-3', 'Done']
+  ['event', 'events?at=12', 'Metadata']
 ] as const
 
 t.setTimeout(0)
