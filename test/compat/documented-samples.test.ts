@@ -35,7 +35,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
     return join(directory, name)
   }
   const client = (port: number, token = TOKEN) =>
-    run([process.execPath, write('client.cjs', sample('README.md', 'js'))], {
+    run([process.execPath, write('client.cjs', sample('docs/tutorials/node-client.md', 'js'))], {
       cwd: repository,
       env: {
         SERVER: `localhost:${port}`,
@@ -46,7 +46,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
       deadlineMs: 30_000
     })
 
-  await t.test('the client in the README uses TLS and sends its token', async t => {
+  await t.test('the client in the Node.js tutorial uses TLS and sends its token', async t => {
     t.match(await client(server.grpcPort), APPENDED)
     t.match(await client(server.grpcPort, ''), { code: 1, output: /requires an access token/ })
   })

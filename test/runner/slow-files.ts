@@ -35,6 +35,7 @@ export const SLOW_FILES = [
   'test/consensus/driver/idle-groups.test.ts',
   'test/consensus/driver/with-journal.test.ts',
   'test/consensus/driver/random-rollbacks.test.ts',
+  'test/docs/',
   'test/durability/',
   'test/eventstore/crash.test.ts',
   'test/eventstore/dcb/tag-index.test.ts',

@@ -18,7 +18,10 @@ export const events: AdminCommand = {
   summary: 'show the newest events, the events of an aggregate, or the results of a query',
   description:
     'The optional argument is a query in the search language (see docs/reference/search-language.md). With -o json, each line is one JSON object with all columns, and long values are not truncated.',
-  operands: { usage: '[query]', description: 'a query in the search language (see docs/reference/search-language.md)' },
+  operands: {
+    usage: '[query]',
+    description: 'a query in the search language (see docs/reference/search-language.md)'
+  },
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '-a, --aggregate <id>', description: 'show only the events of this aggregate' },

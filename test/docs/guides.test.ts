@@ -1,0 +1,52 @@
+import { randomUUID } from 'node:crypto'
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { missingProgram } from '../support/client-checks.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { repository } from '../support/repository.js'
+import { ServerProcess } from '../support/server-process.js'
+import { Walkthrough } from '../support/walkthrough.js'
+
+const options = { skip: missingProgram('curl') ?? false }
+
+for (const guide of ['configure-with-a-properties-file.md', 'install-a-plugin.md']) {
+  t.test(`the commands in ${guide} work as shown`, options, async t => {
+    const directory = t.testdir()
+    let httpPort = 0
+    const page = new Walkthrough(`how-to/${guide}`, {
+      directory,
+      localise: text => text.replaceAll('8024', `${httpPort}`),
+      env: { MYELIN_REPO: repository }
+    })
+    await page.runUntil('myelin start')
+    const server = await ServerProcess.start({ directory, standalone: false })
+    t.teardown(() => server.stop())
+    httpPort = server.httpPort
+    await t.resolves(page.finish())
+  })
+}
+
+t.test('the commands in set-up-an-mtls-cluster.md work as shown', options, async t => {
+  const root = t.testdir({ 'node-1': {} })
+  const directory = join(root, 'node-1')
+  const cluster = new ClusterProcesses()
+  t.teardown(() => cluster.remove())
+  const { http, internal } = await cluster.ports('node-1')
+  const env = { INTERNAL_TOKEN: randomUUID() }
+  const page = new Walkthrough('how-to/set-up-an-mtls-cluster.md', {
+    directory,
+    env,
+    localise: text =>
+      text
+        .replace(/node-\d\.example\.com/g, 'localhost')
+        .replaceAll(':8024', `:${http}`)
+        .replaceAll(':8224', `:${internal}`),
+    retry: /myelin contexts/
+  })
+  await page.runUntil('myelin start')
+  for (const name of ['node-2', 'node-3']) cpSync(directory, join(root, name), { recursive: true })
+  for (const name of ['node-1', 'node-2', 'node-3'])
+    await cluster.start(name, { directory: join(root, name), env })
+  await t.resolves(page.finish())
+})
