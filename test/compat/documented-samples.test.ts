@@ -35,7 +35,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
     return join(directory, name)
   }
   const client = (port: number, token = TOKEN) =>
-    run([process.execPath, write('client.cjs', sample('README.md', 'js'))], {
+    run([process.execPath, write('client.cjs', sample('docs/tutorials/node-client.md', 'js'))], {
       cwd: repository,
       env: {
         SERVER: `localhost:${port}`,
@@ -46,7 +46,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
       deadlineMs: 30_000
     })
 
-  await t.test('the client in the README uses TLS and sends its token', async t => {
+  await t.test('the client in the Node.js tutorial uses TLS and sends its token', async t => {
     t.match(await client(server.grpcPort), APPENDED)
     t.match(await client(server.grpcPort, ''), { code: 1, output: /requires an access token/ })
   })
@@ -77,7 +77,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
       async t => {
         const [https, grpc] = await freePorts(2)
         const block = (language: string) =>
-          sample('docs/proxies.md', language)
+          sample('docs/how-to/run-behind-a-proxy.md', language)
             .replaceAll('192.0.2.1:443', `127.0.0.1:${https}`)
             .replaceAll('192.0.2.1:8124', `127.0.0.1:${grpc}`)
             .replaceAll(/node-\d:8024/g, `127.0.0.1:${server.httpPort}`)
