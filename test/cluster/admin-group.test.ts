@@ -5,7 +5,7 @@ import type { GroupPosition } from '../../src/consensus/index.js'
 import type { CheckpointParticipant } from '../../src/eventstore/core/checkpoint/checkpointer.js'
 import type { EventStore, GroupCheckpoint, Sequencer } from '../../src/eventstore/index.js'
 import { silentLogger } from '../../src/kernel/index.js'
-import { nodesOf } from './memory/memory-nodes.js'
+import { createNodes } from './memory/memory-nodes.js'
 
 t.test('a checkpoint written before the configuration arrives records that the node is joining', async t => {
   let participant: CheckpointParticipant | undefined
@@ -55,7 +55,7 @@ t.test('a checkpoint written before the configuration arrives records that the n
 t.test(
   'a bootstrapping node that crashes between a checkpoint and initialisation can restart repeatedly',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const { cluster, eventStore } = await nodes.start('a')
     await cluster.admin.bootstrap()
     await eventStore.checkpointer.run()

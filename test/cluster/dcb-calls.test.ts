@@ -6,7 +6,7 @@ import { source } from '../eventstore/dcb/dcb-fixture.js'
 import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
 import { becomes } from '../support/retry.js'
-import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
 const ALL = { from: 0, criteria: [] }
@@ -19,7 +19,7 @@ const reserve = (id: string) =>
 
 /** Forms a three-node cluster with a DCB context, and returns the DCB port of a follower along with the nodes. */
 async function cluster(t: Test) {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = [await nodes.start('a'), await nodes.start('b'), await nodes.start('c')]
   await all[0]!.administration.initialise(['default'], ['default'])
   for (const node of all.slice(1)) await join(node, all[0]!)
@@ -55,8 +55,8 @@ for (const [when, isConditional] of [
       return new Promise(() => {})
     }
     if (isConditional) {
-      const [answer] = await port.call('/Append', reserve('mine'))
-      t.same(decodeMessage(AppendEventsResponse, answer!), {
+      const [response] = await port.call('/Append', reserve('mine'))
+      t.same(decodeMessage(AppendEventsResponse, response!), {
         sequenceOfTheFirstEvent: 0,
         transactionSize: 1,
         consistencyMarker: 1
@@ -90,7 +90,7 @@ t.test('a follower responds like the leader, even when its own replica falls beh
 })
 
 t.test('a DCB context cannot be created while any node runs a version without DCB support', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   nodes.schemas.set('a', 1)
   const [, b] = await nodes.form('a', 'b')
   await t.rejects(

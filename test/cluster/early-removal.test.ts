@@ -1,11 +1,11 @@
 import t from 'tap'
-import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, until } from './memory/memory-nodes.js'
 
 for (const restarts of [false, true])
   t.test(
     `a node that is removed before it has received the configuration can ${restarts ? 'restart and ' : ''}rejoin`,
     async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       const [a] = await nodes.form('a')
       const { filter } = nodes.network
       nodes.network.filter = (from, to, message) => filter(from, to, message) && to !== 'b'

@@ -13,7 +13,7 @@ import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { Caller } from '../peers/caller.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, type MemoryNodes, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
@@ -27,7 +27,7 @@ class EventPort {
     private readonly node: MemoryNode,
     nodes: MemoryNodes
   ) {
-    const { router: places } = node.cluster
+    const { router } = node.cluster
     const service = eventService(node.eventStore, {
       readLimits: new ReadLimits(),
       clock: virtualTime,
@@ -37,12 +37,12 @@ class EventPort {
       messageBytesMax: 1024 * 1024
     })
     const forwarding = new Forwarding({
-      routes: places,
+      routes: router,
       calls: nodes.links.callsOf(node.name),
       clock: virtualTime,
       waitForLeaderMs: WAIT_MS
     })
-    nodes.links.methodsOf(node.name).serve(service.methods, places)
+    nodes.links.methodsOf(node.name).serve(service.methods, router)
     this.#methods = forwarding.apply(service).methods
   }
 
@@ -106,7 +106,7 @@ function tokensOf(caller: Caller): number[] {
 }
 
 t.test('a messaging-only node serves the whole event store API, even across a leader failure', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c', 'd')
   await all[0]!.administration.setMember('default', { node: 'd', role: 'MESSAGING_ONLY' })
   await nodes.settled()
@@ -131,7 +131,7 @@ t.test('a messaging-only node serves the whole event store API, even across a le
 t.test(
   'an isolated backup serves reads from its own replica, and rejects appends for lack of a leader',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const all = await nodes.form('a', 'b')
     await all[0]!.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
     await nodes.settled()
@@ -147,7 +147,7 @@ t.test(
 )
 
 t.test('clients of a node with a full disk read from an up-to-date replica on another node', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = all[0]!.administration.contexts().find(({ context }) => context === 'default')!.leader!
   const full = all.find(({ name }) => name !== leader)!
@@ -166,10 +166,10 @@ t.test('clients of a node with a full disk read from an up-to-date replica on an
   await until('all events are streamed', () => again.messages.length === 4)
 
   full.disk.fs.spaceBytes = Number.MAX_SAFE_INTEGER
-  const { router: places } = full.cluster
+  const { router } = full.cluster
   await until(
     'the node reads from its own replica again',
-    () => places.nodeFor('default', 'store') === full.name
+    () => router.nodeFor('default', 'store') === full.name
   )
   t.equal(await port.aggregate('x'), 4)
   t.equal(again.outcome, undefined, 'a forwarded stream is not moved back')
@@ -178,7 +178,7 @@ t.test('clients of a node with a full disk read from an up-to-date replica on an
 })
 
 t.test('a node whose replication group has stopped forwards reads and streams to other nodes', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c', 'd')
   await all[0]!.administration.setMember('default', { node: 'd', role: 'MESSAGING_ONLY' })
   await nodes.settled()

@@ -6,11 +6,11 @@ import { ClusterRpc } from '../../src/cluster/rpc/protocol.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { RpcClient, rpcHandler } from '../../src/peers/index.js'
 import { linkNodes } from '../support/linked-nodes.js'
-import { nodesOf } from './memory/memory-nodes.js'
+import { createNodes } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
 t.test('a node without a configuration does not report the bootstrap member as removed', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await nodes.form('a')
   await nodes.start('b')
   const rpc = new RpcClient(nodes.links.callsOf('a'), virtualTime)
@@ -22,13 +22,13 @@ t.test('a node without a configuration does not report the bootstrap member as r
 t.test(
   'the bootstrap member ignores the false removal report that release 0.2.0 sends during startup',
   async t => {
-    const believes = (member: number, answer: { isRemoved: boolean; hasConfiguration?: boolean }) => {
-      const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => answer)] })
+    const isRemoved = (member: number, response: { isRemoved: boolean; hasConfiguration?: boolean }) => {
+      const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => response)] })
       const rpc = new RpcClient(nodes.callsOf('a'), systemClock)
       return new RemovalChecker(rpc, { status: () => undefined }).isRemoved(ADMIN_GROUP, member, ['b'])
     }
-    t.notOk(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
-    t.ok(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))
-    t.ok(await believes(BOOTSTRAP_MEMBER_ID + 1, { isRemoved: true }))
+    t.notOk(await isRemoved(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
+    t.ok(await isRemoved(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))
+    t.ok(await isRemoved(BOOTSTRAP_MEMBER_ID + 1, { isRemoved: true }))
   }
 )

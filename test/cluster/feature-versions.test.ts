@@ -1,6 +1,6 @@
 import t from 'tap'
 import { CHANGE_SCHEMA, fieldsNewerThan, newestFeatureVersion } from '../../src/cluster/metadata/schema.js'
-import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, until } from './memory/memory-nodes.js'
 
 const NEXT = newestFeatureVersion(CHANGE_SCHEMA) + 1
 /** The schema of a hypothetical later version, in which one kind of change is new. */
@@ -16,7 +16,7 @@ t.test('new kinds and fields are detected at any depth, but only if a change use
     },
     young: { kind: 2, name: 2 }
   }
-  const newer = (rules: number, change: object) => fieldsNewerThan(rules, change, schema)
+  const newer = (featureVersion: number, change: object) => fieldsNewerThan(featureVersion, change, schema)
   t.equal(newestFeatureVersion(schema), 3)
   t.same(newer(1, { kind: 'old', flag: undefined, list: [{ name: 'a' }], inner: { kind: 'known' } }), [])
   t.same(newer(1, { kind: 'young', name: 'a' }), ['young'])
@@ -38,7 +38,7 @@ t.test('DCB contexts, conversions and the SECONDARY role require feature version
 t.test(
   'a new kind of change is rejected until all nodes are upgraded, including those outside _admin',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     nodes.schemas.set('b', LATER)
     const [a, b] = await nodes.form('a', 'b')
     await join(await nodes.start('c'), a!, [])
@@ -72,7 +72,7 @@ t.test(
 t.test(
   'a new cluster uses the newest feature version, and rejects an older node before registering it',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     nodes.schemas.set('a', LATER)
     const [first] = await nodes.form('a')
     await first!.administration.deleteContext('default')

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, until } from './memory/memory-nodes.js'
 
 t.test(
   'only one initial member of a new context campaigns, and a leadership transfer waits for the election',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const all = await nodes.form('a', 'b', 'c')
     const candidates = new Set<string>()
     for (const { name, consensus } of all) {

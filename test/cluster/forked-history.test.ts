@@ -6,9 +6,9 @@ import { MessageType } from '../../src/consensus/core/index.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
-import { coldCopy, copyOf } from './memory/cold-copy.js'
+import { coldCopy, copyDisk } from './memory/cold-copy.js'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, join, type MemoryNodes, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
 /** Forms a cluster in which `a` is the only primary, and `b` is a backup of `default` and follows `_admin`. */
@@ -62,19 +62,19 @@ function register({ cluster }: MemoryNode, name: string) {
 t.test(
   'all nodes report a fork as critical, the forked backup keeps its events, and the remedy works',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     await withBackup(nodes)
     const copy = await coldCopy(nodes, 'a')
     for (let i = 0; i < 3; i++) await nodes.append()
     await until('b has the events', () => eventsOn(nodes.node('b')) === 3)
     await checkpointed(nodes.node('b'), groupOf(nodes.node('b')))
-    const witness = nodes.crash('b')
+    const forkedDisk = nodes.crash('b')
     nodes.crash('a')
     const a = await nodes.start('a', copy)
     for (let i = 0; i < 8; i++) await nodes.append()
     await checkpointed(a, groupOf(a))
 
-    await nodes.start('b', witness)
+    await nodes.start('b', forkedDisk)
     for (const node of [a, nodes.node('b')])
       t.match(await findingOn(node, 'historyForked', 'default'), {
         severity: 'broken',
@@ -101,18 +101,18 @@ const THREE = ['a', 'b', 'c']
 async function restoreMajority(nodes: MemoryNodes) {
   await nodes.form(...THREE)
   await virtualTime.sleep(3000)
-  const copies = new Map<string, MemoryDisk>()
-  for (const name of THREE) copies.set(name, await copyOf(nodes.crash(name)))
+  const backups = new Map<string, MemoryDisk>()
+  for (const name of THREE) backups.set(name, await copyDisk(nodes.crash(name)))
   for (const name of THREE) await nodes.start(name, nodes.node(name).disk)
   for (let i = 0; i < 12; i++) await nodes.append()
   const a = nodes.node('a')
   await until('a has the events', () => eventsOn(a) === 12)
   await checkpointed(a, groupOf(a))
   for (const name of THREE) nodes.crash(name)
-  for (const name of ['b', 'c']) await nodes.start(name, copies.get(name))
+  for (const name of ['b', 'c']) await nodes.start(name, backups.get(name))
   for (let i = 0; i < 6; i++) await nodes.append()
   await until('b and c have the events', () => ['b', 'c'].every(name => eventsOn(nodes.node(name)) === 6))
-  return copies
+  return backups
 }
 
 /**
@@ -136,9 +136,9 @@ async function returnAsCandidate(nodes: MemoryNodes, { hidesHistory = false } = 
 
 /** Lets `a` win an election with its forked history, which makes the replicas on `b` and `c` stop. */
 async function stopMajority(nodes: MemoryNodes) {
-  const copies = await restoreMajority(nodes)
+  const backups = await restoreMajority(nodes)
   await returnAsCandidate(nodes, { hidesHistory: true })
-  return copies
+  return backups
 }
 
 async function expectFinding(t: Test, node: MemoryNode, expected: object): Promise<void> {
@@ -157,7 +157,7 @@ async function expectWorking(t: Test, nodes: MemoryNodes, events: number): Promi
 }
 
 t.test('a returning minority is not elected, even if it has compacted the diverging entries', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await restoreMajority(nodes)
   await returnAsCandidate(nodes)
   await virtualTime.sleep(10_000)
@@ -175,7 +175,7 @@ t.test('the finding for a stopped majority offers a remedy for each side', async
     meaning: /The history on b and c has a quorum of the primaries; the history on a does not/
   }
   t.test("the remedy that keeps the majority's history works", async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     await stopMajority(nodes)
     for (const name of THREE)
       await expectFinding(t, nodes.node(name), {
@@ -190,7 +190,7 @@ t.test('the finding for a stopped majority offers a remedy for each side', async
   })
 
   t.test("the remedy that keeps the minority's history works", async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     await stopMajority(nodes)
     await expectFinding(t, nodes.node('c'), {
       remedy:
@@ -213,7 +213,7 @@ t.test(
       remedy: /^Restart b and c, and keep their data[^:]*$/
     }
     t.test('the other member is down, then empty, then registered again', async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       await stopMajority(nodes)
       nodes.crash('a')
       await expectFinding(t, nodes.node('b'), {
@@ -228,10 +228,10 @@ t.test(
     })
 
     t.test('the other member is restored from before the fork', async t => {
-      const nodes = nodesOf(t)
-      const copies = await stopMajority(nodes)
+      const nodes = createNodes(t)
+      const backups = await stopMajority(nodes)
       nodes.crash('a')
-      await nodes.start('a', copies.get('a'))
+      await nodes.start('a', backups.get('a'))
       await virtualTime.sleep(5000)
       t.match(await findingOn(nodes.node('b'), 'historyForked', 'default'), expected)
       for (const name of ['b', 'c']) await nodes.restart(name)
@@ -243,7 +243,7 @@ t.test(
 t.test(
   'a blocked election is reported once, and only while the other member still has its history',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     await restoreMajority(nodes)
     nodes.crash('c')
     const b = await nodes.restart('b')
@@ -262,7 +262,7 @@ t.test(
 )
 
 t.test('a forked backup that has lost its journal keeps the events written after its checkpoint', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await withBackup(nodes)
   const b = nodes.node('b')
   await checkpointed(b, ADMIN_GROUP, groupOf(b))
@@ -272,13 +272,14 @@ t.test('a forked backup that has lost its journal keeps the events written after
   await until('b has the events', () => eventsOn(b) === 3)
   const { segments } = b.eventStore.get('default').state
   await segments.sync(segments.checkpointPosition())
-  const witness = nodes.crash('b')
-  for (const path of witness.fs.paths.filter(path => path.startsWith('/log/'))) await witness.fs.remove(path)
+  const forkedDisk = nodes.crash('b')
+  for (const path of forkedDisk.fs.paths.filter(path => path.startsWith('/log/')))
+    await forkedDisk.fs.remove(path)
   nodes.crash('a')
   await nodes.start('a', copy)
   for (let i = 0; i < 8; i++) await nodes.append()
 
-  const returned = await nodes.start('b', witness)
+  const returned = await nodes.start('b', forkedDisk)
   await until('b has the events of a', () => eventsOn(returned) === 8)
   const [entry] = await returned.eventStore.quarantine.list()
   t.equal(entry?.reason, 'superseded')
@@ -286,7 +287,7 @@ t.test('a forked backup that has lost its journal keeps the events written after
 })
 
 t.test('a forked active backup can be replaced even though its leader has committed nothing', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await withBackup(nodes, 'ACTIVE_BACKUP')
   const copy = await coldCopy(nodes, 'a')
   for (let i = 0; i < 3; i++) await nodes.append()
@@ -304,7 +305,7 @@ t.test('a forked active backup can be replaced even though its leader has commit
 t.test(
   'an event in the files of a restarted backup counts as committed, even if its journal does not record the commit',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     await withBackup(nodes)
     const copy = await coldCopy(nodes, 'a')
     // Both histories continue with the same election, so this event is the only thing that the backup has in addition.
@@ -316,12 +317,12 @@ t.test(
     const { segments } = b.eventStore.get('default').state
     await segments.sync(segments.checkpointPosition())
     t.ok(b.journal.hardState(groupOf(b))!.commit < b.consensus.applied(groupOf(b)).index)
-    const witness = nodes.crash('b')
+    const forkedDisk = nodes.crash('b')
     nodes.crash('a')
     await nodes.start('a', copy)
     await nodes.restart('a')
 
-    await nodes.start('b', witness)
+    await nodes.start('b', forkedDisk)
     // The first start truncated the event files, and the events that it rewrote were not fsynced.
     const restarted = await nodes.restart('b')
     await findingOn(restarted, 'historyForked', 'default')
@@ -330,7 +331,7 @@ t.test(
 )
 
 t.test('a fork of _admin is detected even after identical changes and a compaction', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await withBackup(nodes)
   const copy = await coldCopy(nodes, 'a')
   const change = async (a: MemoryNode, name: string) => {
@@ -339,13 +340,13 @@ t.test('a fork of _admin is detected even after identical changes and a compacti
   }
   await change(nodes.node('a'), 'lost')
   await until('b has the change', () => applicationsOn(nodes.node('b')).length === 1)
-  const witness = nodes.crash('b')
+  const forkedDisk = nodes.crash('b')
   nodes.crash('a')
   const a = await nodes.start('a', copy)
   await change(a, 'later')
   await register(a, 'latest')
   await checkpointed(a, ADMIN_GROUP)
-  const b = await nodes.start('b', witness)
+  const b = await nodes.start('b', forkedDisk)
   for (const node of [a, b]) await findingOn(node, 'historyForked', '_admin')
   t.strictSame(applicationsOn(b), ['lost'])
 })
@@ -353,7 +354,7 @@ t.test('a fork of _admin is detected even after identical changes and a compacti
 t.test(
   'a follower restored from an old copy is reported, and rejoins once its journal is removed',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     await withBackup(nodes)
     const copy = await coldCopy(nodes, 'b')
     await nodes.append()
@@ -375,7 +376,7 @@ t.test(
 )
 
 t.test('a replica whose state machine diverges is reported, both in a context and in _admin', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await withBackup(nodes)
   const [a, b] = [nodes.node('a'), nodes.node('b')]
   await a.eventStore

@@ -2,7 +2,7 @@ import t from 'tap'
 import { aggregateFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { join, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, rolesOf, until } from './memory/memory-nodes.js'
 
 async function leaderOf(nodes: readonly MemoryNode[], context = 'default'): Promise<MemoryNode> {
   let found: MemoryNode | undefined
@@ -15,7 +15,7 @@ async function leaderOf(nodes: readonly MemoryNode[], context = 'default'): Prom
 }
 
 t.test('three nodes join one at a time, and each gets all contexts and events', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   for (const { administration } of all) {
     t.same(rolesOf(administration, 'default'), { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })
@@ -41,7 +41,7 @@ t.test('three nodes join one at a time, and each gets all contexts and events', 
 })
 
 t.test('nodes that register concurrently all join', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a')
   const others = await Promise.all(['b', 'c', 'd'].map(name => nodes.start(name)))
   await Promise.all(others.map(node => join(node, a!)))
@@ -52,7 +52,7 @@ t.test('nodes that register concurrently all join', async t => {
 t.test(
   'a node joins only the contexts that it requests, if any, and can be added to others later',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a] = await nodes.form('a')
     await a!.administration.createContext({ context: 'orders' })
     const b = await nodes.start('b')
@@ -80,7 +80,7 @@ t.test(
 )
 
 t.test('an invalid join is rejected before anything changes', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a')
   const before = a!.cluster.admin.metadata.snapshot()
   const alone = await nodes.start('alone')
@@ -102,7 +102,7 @@ t.test('an invalid join is rejected before anything changes', async t => {
 })
 
 t.test('a node can join right after the leader of _admin has crashed', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all, '_admin')
   const [other] = all.filter(node => node !== leader)
@@ -113,7 +113,7 @@ t.test('a node can join right after the leader of _admin has crashed', async t =
 })
 
 t.test('init and join are idempotent', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = await nodes.form('a', 'b')
   await a!.administration.initialise(['default'])
   await join(b!, a!)
@@ -122,7 +122,7 @@ t.test('init and join are idempotent', async t => {
 })
 
 t.test('a cluster recovers after all nodes were killed, regardless of the start order', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
   for (let i = 0; i < 20; i++)
@@ -140,7 +140,7 @@ t.test('a cluster recovers after all nodes were killed, regardless of the start 
 })
 
 t.test('a node without peers keeps its events when it restarts under a new name', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   let node = await nodes.start('a')
   await node.administration.initialise(['default'])
   for (const [i, name] of ['b', 'c', 'd'].entries()) {
@@ -156,7 +156,7 @@ t.test('a node without peers keeps its events when it restarts under a new name'
 })
 
 t.test('a removed node leaves all contexts at once, and can rejoin as a new member', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   await a!.administration.removeNode('c')
   await until('c has left', () => !c!.administration.isInitialised)
@@ -173,7 +173,7 @@ t.test('a removed node leaves all contexts at once, and can rejoin as a new memb
 t.test(
   'a node that rejoins while it is leaving finishes leaving first, and then becomes a member',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, , c] = await nodes.form('a', 'b', 'c')
     await a!.administration.removeNode('c')
     await join(c!, a!)
@@ -185,7 +185,7 @@ t.test(
 t.test(
   'a node that left one cluster and bootstrapped another stays in the new one after a crash',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, b] = await nodes.form('a', 'b')
     await a!.administration.removeNode('b')
     await until('b has left', () => b!.cluster.admin.membershipState?.kind === 'left')
@@ -203,7 +203,7 @@ t.test(
 )
 
 t.test('a node that was removed while down learns of it on its return, and brings back nothing', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b', 'c')
   const disk = nodes.crash('c')
   await a!.administration.removeNode('c')
@@ -219,7 +219,7 @@ t.test('a node that was removed while down learns of it on its return, and bring
 })
 
 t.test('a node that lost its disk rejoins in its old roles, with new ids', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
   await leader.eventStore
@@ -241,7 +241,7 @@ t.test('a node that lost its disk rejoins in its old roles, with new ids', async
 })
 
 t.test('after each role change, a member has the events only if its role stores them', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   await (await leaderOf(all)).eventStore
     .get('default')
@@ -263,7 +263,7 @@ t.test('after each role change, a member has the events only if its role stores 
 })
 
 t.test('a messaging-only node forgets the leader of a deleted context', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = await nodes.form('a', 'b')
   const roles = [
     { node: 'a', role: 'PRIMARY' },
@@ -283,7 +283,7 @@ t.test('a messaging-only node forgets the leader of a deleted context', async t 
 })
 
 t.test('without a quorum in _admin, changes are rejected with the names of the missing nodes', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b', 'c')
   nodes.crash('b')
   nodes.crash('c')
@@ -296,7 +296,7 @@ t.test('without a quorum in _admin, changes are rejected with the names of the m
 })
 
 t.test('a node outside _admin restarts and serves clients while every admin node is down', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a')
   const others = await Promise.all(['b', 'c', 'd'].map(name => nodes.start(name)))
   for (const node of others) await join(node, a!, [])
@@ -309,7 +309,7 @@ t.test('a node outside _admin restarts and serves clients while every admin node
 })
 
 t.test('the last node can recover from a permanent quorum loss', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
   for (let i = 0; i < 10; i++)

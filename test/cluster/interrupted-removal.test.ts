@@ -1,11 +1,11 @@
 import t from 'tap'
-import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, until } from './memory/memory-nodes.js'
 
 for (const source of ['the log', 'the state'])
   t.test(
     `a crash does not prevent the removal of a context whose deletion was learned from ${source}`,
     async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       const [a, b, c] = await nodes.form('a', 'b', 'c')
       await a!.administration.createContext({ context: 'orders' })
       await nodes.settled()

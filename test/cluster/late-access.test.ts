@@ -1,10 +1,10 @@
 import t from 'tap'
 import { hashToken, Passwords } from '../../src/access/index.js'
 import { ClusterAccess } from '../../src/cluster/index.js'
-import { join, nodesOf } from './memory/memory-nodes.js'
+import { createNodes, join } from './memory/memory-nodes.js'
 
 t.test("changing an application's roles through a lagging node keeps its token", async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a')
   const b = await nodes.start('b')
   await join(b, a!, ['default'])

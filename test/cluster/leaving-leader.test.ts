@@ -1,8 +1,8 @@
 import t from 'tap'
-import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, until } from './memory/memory-nodes.js'
 
 t.test('a leader that cannot leave its group yet accepts appends until it has left', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   await a!.administration.transferLeadership('default', 'c')
   const disk = nodes.crash('b')
@@ -25,15 +25,15 @@ t.test('a leader that cannot leave its group yet accepts appends until it has le
   t.same(nodes.fatals, [])
 })
 
-for (const place of ['group', 'cluster']) {
+for (const scope of ['group', 'cluster']) {
   t.test(
-    `a node that was being removed from its ${place} keeps its events in quorum-loss recovery`,
+    `a node that was being removed from its ${scope} keeps its events in quorum-loss recovery`,
     async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       const [a, , c] = await nodes.form('a', 'b', 'c')
       await a!.administration.transferLeadership('default', 'c')
       nodes.crash('b')
-      await (place === 'group'
+      await (scope === 'group'
         ? a!.administration.removeMember('default', 'c')
         : a!.administration.removeNode('c'))
       await until(

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, nodesOf, until, withoutJournal } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, join, until, withoutJournal } from './memory/memory-nodes.js'
 
 function hasEvent({ name, eventStore }: MemoryNode, token: number, context = 'default'): Promise<void> {
   return until(`${name} has event ${token} of ${context}`, () =>
@@ -8,12 +8,12 @@ function hasEvent({ name, eventStore }: MemoryNode, token: number, context = 'de
   )
 }
 
-function finds({ name, administration }: MemoryNode, text: RegExp): Promise<void> {
+function untilReported({ name, administration }: MemoryNode, text: RegExp): Promise<void> {
   return until(`${name} reports ${text}`, () => text.test(JSON.stringify(administration.health())))
 }
 
 t.test('members that lose their journals one after another rejoin, and never use their old ids', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await nodes.form('a', 'b', 'c')
   for (const name of ['a', 'b', 'a']) {
     await hasEvent(nodes.node(name), await nodes.append())
@@ -27,7 +27,7 @@ t.test('members that lose their journals one after another rejoin, and never use
     await until('the node has regained its roles', () => !node.administration.isRejoining)
     await hasEvent(node, token)
     await nodes.settled()
-    await finds(node, /"works"/)
+    await untilReported(node, /"works"/)
     const sent = nodes.network.sent.slice(before).filter(({ from }) => from === name)
     const ids = new Set(sent.flatMap(({ messages }) => messages.map(({ message }) => message.from)))
     t.ok(ids.has(node.cluster.admin.ownId!))
@@ -38,7 +38,7 @@ t.test('members that lose their journals one after another rejoin, and never use
 })
 
 t.test('a member without a journal does not help elect a node that lacks an event', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await nodes.form('a', 'b', 'c')
   const ofC = nodes.crash('c')
   const token = await nodes.append()
@@ -47,7 +47,7 @@ t.test('a member without a journal does not help elect a node that lacks an even
   const c = await nodes.start('c', ofC)
   await nodes.start('b', ofB)
   const b = await nodes.restart('b')
-  await finds(c, /Start a again/)
+  await untilReported(c, /Start a again/)
   t.same(b.consensus.groups(), [], 'no group runs, even after a second start')
   await nodes.start('a', ofA)
   for (const node of [b, c]) await hasEvent(node, token)
@@ -56,7 +56,7 @@ t.test('a member without a journal does not help elect a node that lacks an even
 t.test(
   'a context created after the last checkpoint of _admin does not run under the old member id',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, , c] = await nodes.form('a', 'b', 'c')
     await checkpointed(c!, 0)
     await c!.eventStore.checkpointer.stop()
@@ -75,7 +75,7 @@ t.test(
 t.test(
   'the only replica of a context keeps working, and lost events of other contexts are fetched',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, , c] = await nodes.form('a', 'b', 'c')
     await a!.administration.createContext({ context: 'own', roles: [{ node: 'c', role: 'PRIMARY' }] })
     await nodes.append('own')
@@ -90,7 +90,7 @@ t.test(
 )
 
 t.test('a removed node does not become a member again by losing its journal', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const disk = await withoutJournal(nodes, 'c')
   await a!.administration.removeNode('c')
@@ -103,7 +103,7 @@ t.test('a removed node does not become a member again by losing its journal', as
 })
 
 t.test('if all journals are lost, the nodes propose a remedy that keeps the events', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b', 'c')
   const token = await nodes.append()
   await hasEvent(a!, token)
@@ -111,7 +111,7 @@ t.test('if all journals are lost, the nodes propose a remedy that keeps the even
   const disks = new Map<string, MemoryDisk>()
   for (const name of ['a', 'b', 'c']) disks.set(name, await withoutJournal(nodes, name))
   for (const [name, disk] of disks) await nodes.start(name, disk)
-  await finds(nodes.node('a'), new RegExp(`also lost its journal.*continue-alone=${lost}`))
+  await untilReported(nodes.node('a'), new RegExp(`also lost its journal.*continue-alone=${lost}`))
   await nodes.start('a', nodes.crash('a'), lost)
   t.equal(await nodes.append(), token + 1)
   const alone = await nodes.restart('a')
@@ -124,14 +124,17 @@ t.test('if all journals are lost, the nodes propose a remedy that keeps the even
 t.test(
   'a replica whose group has lost its quorum is kept, and can be used for quorum-loss recovery',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, b] = await nodes.form('a', 'b', 'c')
     const roles = ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
     await a!.administration.createContext({ context: 'pair', roles })
     await hasEvent(b!, await nodes.append('pair'), 'pair')
     const again = await nodes.start('b', await withoutJournal(nodes, 'b'))
     await hasEvent(again, await nodes.append())
-    await finds(a!, /copiesLost.*The only remaining replica, on a, does not form a quorum.*continue-alone/)
+    await untilReported(
+      a!,
+      /copiesLost.*The only remaining replica, on a, does not form a quorum.*continue-alone/
+    )
     await nodes.start('b', nodes.crash('b'), a!.administration.cluster)
     for (const name of ['a', 'c']) nodes.crash(name)
     t.equal(await nodes.append('pair'), 1)
@@ -140,7 +143,7 @@ t.test(
 )
 
 t.test('quorum-loss recovery works on a node that has its new id but has had no leader since', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   await hasEvent(c!, await nodes.append())
   const disk = await withoutJournal(nodes, 'c')

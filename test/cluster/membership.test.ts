@@ -18,9 +18,9 @@ const context = (founders?: readonly Member[]): ContextRecord => ({
 t.test(
   'initial members start with the same configuration, and later members start with an empty one',
   async t => {
-    const founded = context([member(1), member(2)])
-    t.same(initialMembership(founded, member(2))?.conf.voters, [1, 2])
-    t.same(initialMembership(founded, member(3))?.conf.voters, [])
+    const bootstrapped = context([member(1), member(2)])
+    t.same(initialMembership(bootstrapped, member(2))?.conf.voters, [1, 2])
+    t.same(initialMembership(bootstrapped, member(3))?.conf.voters, [])
   }
 )
 

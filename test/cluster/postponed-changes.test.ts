@@ -1,11 +1,11 @@
 import t from 'tap'
 import { StorageFullError } from '../../src/storage/index.js'
-import { nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, until } from './memory/memory-nodes.js'
 
 // An unhandled rejection would crash a real server process. Here it fails the test.
 
 t.test('a node with a full disk keeps running, and creates a new context once there is space', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const { store } = b!.disk
   const batch = store.batch.bind(store)
@@ -26,7 +26,7 @@ t.test('a node with a full disk keeps running, and creates a new context once th
 })
 
 t.test('a node that cannot remove a file keeps running, and removes it later', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const token = await nodes.append()
   await until('b has the event', () => b!.eventStore.get('default').lastToken() === token)
@@ -48,7 +48,7 @@ t.test('a node that cannot remove a file keeps running, and removes it later', a
 
 for (const change of ['purge', 'delete and create'])
   t.test(`a delayed removal of an old context keeps the events of its successor: ${change}`, async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a] = await nodes.form('a')
     const { administration, eventStore, disk } = a!
     await nodes.append()

@@ -7,7 +7,7 @@ import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
 import { Gate } from './memory/gate.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { checkpointed, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, type MemoryNodes, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 import { fileOf, flip, scrub, untilFinding, untilHealed } from './repair/corruption.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
@@ -16,14 +16,14 @@ const KEEP = { preserveEventStore: true }
 const FIRST = '00000000000000000000.events'
 
 t.test('a returning node receives only what it lacks, and repairs its store if it is corrupt', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = await withBackup(nodes)
   await fill(a, 20)
   await leave(a, b)
   await fill(a, 1)
   await checkpointed(a, 1)
   const before = b.consensus.transfers.stats.receivedBytes
-  await comeBack(a)
+  await addBackup(a)
   await until('b has the same files', () => filesOf(b) === filesOf(a))
   t.ok(
     b.consensus.transfers.stats.receivedBytes - before < 100_000,
@@ -32,23 +32,23 @@ t.test('a returning node receives only what it lacks, and repairs its store if i
 
   await leave(a, b)
   b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-  await comeBack(a)
+  await addBackup(a)
   await until('b has the same files', () => filesOf(b) === filesOf(a))
 })
 
 t.test(
   'a corrupt store that no member can repair is kept, and adopted once a repair is possible',
   async t => {
-    const [a, b] = await withBackup(nodesOf(t))
+    const [a, b] = await withBackup(createNodes(t))
     await fill(a, 20)
     await leave(a, b)
     for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-    const kept = filesOf(b)
-    await comeBack(a)
+    const originalFiles = filesOf(b)
+    await addBackup(a)
     t.match(await refusal(a), {
       meaning: /is corrupt and cannot be repaired yet: no source has an intact copy of event 0/
     })
-    t.ok(filesOf(b) === kept, 'the files are unchanged')
+    t.ok(filesOf(b) === originalFiles, 'the files are unchanged')
     a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
     await until('b has the same files', () => filesOf(b) === filesOf(a))
   }
@@ -57,13 +57,13 @@ t.test(
 t.test(
   'a store is adopted even if the leader has a corrupt event in the segment where the store ends',
   async t => {
-    const [a, b] = await withBackup(nodesOf(t))
+    const [a, b] = await withBackup(createNodes(t))
     await fill(a, 1)
     await leave(a, b)
     await fill(a, 1)
     await checkpointed(a, 1)
     a.disk.fs.flipBit(`/events/default/${FIRST}`, 25_000, 1)
-    await comeBack(a)
+    await addBackup(a)
     await until('b has a replica, which is required before a loss can be accepted', () =>
       b.eventStore.has('default')
     )
@@ -146,7 +146,7 @@ t.test('the node whose store seeds a context cannot be removed before it has ope
 t.test(
   'a store with transformed events is restored, and receives the transformation that it missed',
   async t => {
-    const [a, b] = await withBackup(nodesOf(t))
+    const [a, b] = await withBackup(createNodes(t))
     const store = a.eventStore.get('default')
     await fill(a, 20)
     await until('both nodes support transformations', () => store.state.featureVersion >= 3)
@@ -155,7 +155,7 @@ t.test(
     await leave(a, b)
     await beginApplying(store, new Map([[1, undefined]]))
     await until('the transformation is applied', () => isFinished(store))
-    await comeBack(a)
+    await addBackup(a)
     await until('b has the same files', () => filesOf(b) === filesOf(a))
   }
 )
@@ -163,14 +163,14 @@ t.test(
 t.test(
   "a store that is ahead of or differs from the leader's is rejected and left intact until it is moved away",
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, b] = await withBackup(nodes)
     await fill(a, 5)
     await leave(a, b)
-    const kept = filesOf(b)
+    const originalFiles = filesOf(b)
     await a.administration.purgeContext('default')
     await fill(a, 2)
-    await comeBack(a)
+    await addBackup(a)
     t.match(await refusal(a), {
       title: 'b has rejected its preserved event store of default',
       meaning: /is ahead of .* has 5 events, but the leader has 2/,
@@ -179,14 +179,14 @@ t.test(
     await fill(a, 5)
     const restarted = await nodes.restart('b')
     t.match(await refusal(restarted), { meaning: /differs from the leader's store/ })
-    t.ok(filesOf(b) === kept, 'the files are unchanged')
+    t.ok(filesOf(b) === originalFiles, 'the files are unchanged')
     await b.disk.fs.rename('/events/default', '/elsewhere')
     await until('b has the events of the leader', () => lastToken(restarted) === 6)
   }
 )
 
 t.test('a context is restored with all acknowledged events, even without its former leader', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const a = await nodes.start('a')
   await a.administration.initialise([])
   const names = ['b', 'c', 'd']
@@ -226,7 +226,7 @@ t.test('a context is restored with all acknowledged events, even without its for
 t.test('a power loss at any step of deleting or restoring a context loses nothing', async t => {
   const stride = process.env.CI_FULL === '1' ? 1 : 3
   for (let step = 1, isCut = true; isCut; step += stride) {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     let [a] = (await nodes.form('a')) as [MemoryNode]
     await until('the node supports preserved stores', () => a.cluster.admin.featureVersion > 1)
     await fill(a, 4)
@@ -256,7 +256,7 @@ t.test('a power loss at any step of deleting or restoring a context loses nothin
 })
 
 t.test('a store that cannot be preserved yet keeps its data, and is preserved later', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   let [a] = (await nodes.form('a')) as [MemoryNode]
   await a.eventStore.checkpointer.stop()
   await fill(a, 2)
@@ -279,7 +279,7 @@ t.test('a store that cannot be preserved yet keeps its data, and is preserved la
 })
 
 t.test('the state is removed only after an fsync of the manifest written by an earlier attempt', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await fill(a, 2)
   const { fs } = a.disk
@@ -295,7 +295,7 @@ t.test('the state is removed only after an fsync of the manifest written by an e
 })
 
 t.test('a store is adopted only once its label is written, so that a later deletion can find it', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   let [a] = (await nodes.form('a')) as [MemoryNode]
   await fill(a, 2)
   await a.administration.deleteContext('default', KEEP)
@@ -395,11 +395,11 @@ async function withBackup(nodes: MemoryNodes): Promise<[MemoryNode, MemoryNode]>
   const [a] = await nodes.form('a')
   const b = await nodes.start('b')
   await b.administration.join({ first: { host: 'a', port: 8224 }, contexts: [] })
-  await comeBack(a!)
+  await addBackup(a!)
   return [a!, b]
 }
 
-function comeBack(a: MemoryNode): Promise<void> {
+function addBackup(a: MemoryNode): Promise<void> {
   return a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
 }
 

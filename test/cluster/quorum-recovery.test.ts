@@ -4,7 +4,7 @@ import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import type { RecoveryScope } from '../../src/cluster/recovery/quorum-recovery.js'
 import { filesDigest } from '../eventstore/files-digest.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, join, type MemoryNodes, rolesOf, until } from './memory/memory-nodes.js'
 import { DELETING_AT_ONCE, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const ORDERS = { context: 'orders' }
@@ -210,7 +210,7 @@ for (const survivor of ['a', 's'])
 t.test(
   'nodes that were only partitioned exit when they reach the survivor, and refuse to start again',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a] = await nodes.form('a', 'b', 'c')
     for (const name of ['b', 'c']) await checkpointed(nodes.node(name), 0)
     const [ofB, ofC] = ['b', 'c'].map(name => nodes.crash(name))
@@ -229,7 +229,7 @@ t.test(
 )
 
 t.test('records of context recoveries evict older ones, but never the record of a lost cluster', async t => {
-  const node = (await nodesOf(t).start('a')).describe()
+  const node = (await createNodes(t).start('a')).describe()
   const metadata = new ClusterMetadata()
   const recovery = { atMs: 0, by: 'me', contexts: [{ name: 'default', lastToken: 0 }] }
   metadata.apply({ kind: 'initialise', cluster: 'lost', node, contexts: ['default'] })
@@ -253,7 +253,7 @@ async function shop(
   t: Test,
   roles = ['PRIMARY', 'PRIMARY', 'PRIMARY']
 ): Promise<{ nodes: MemoryNodes; a: MemoryNode }> {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   for (const name of ['b', 'c']) await join(await nodes.start(name), a, [])
   const members = ['a', 'b', 'c'].map((node, i) => ({ node, role: roles[i]! }))

@@ -14,7 +14,7 @@ const NODES = ['a', 'b'].map((name, i) => ({
 }))
 
 t.test('each mistake in recovery.json gets a specific error', async t => {
-  for (const [text, words] of [
+  for (const [text, expected] of [
     ['[{', /^Cannot apply recovery.json: it is not valid JSON/],
     ['{}', /must be an array/],
     ['[{"name":"a"},null]', /entry 2 has no name/],
@@ -26,7 +26,7 @@ t.test('each mistake in recovery.json gets a specific error', async t => {
     ['[{"name":"x","oldName":"a"},{"name":"x","oldName":"b"}]', /would be named x/],
     ['[{"name":"a","internalHostName":"B"}]', /would have the address B:8224/]
   ] as const)
-    t.throws(() => new RecoveryFile('recovery.json', text).addressesOf(NODES), words)
+    t.throws(() => new RecoveryFile('recovery.json', text).addressesOf(NODES), expected)
   t.throws(
     () => new RecoveryFile('', '[{"name":"a","grpcPort":1}]').checkClientAddress(NODES[0]!),
     /is 1, but the node is configured with 8124/
@@ -34,6 +34,6 @@ t.test('each mistake in recovery.json gets a specific error', async t => {
 })
 
 t.test('a file that has already been applied is still valid', async t => {
-  const places = new RecoveryFile('', '[{"name":"a","oldName":"former"}]').addressesOf(NODES)
-  t.same([...places], [[1, { name: 'a', internalHost: 'a', internalPort: 8224 }]])
+  const addresses = new RecoveryFile('', '[{"name":"a","oldName":"former"}]').addressesOf(NODES)
+  t.same([...addresses], [[1, { name: 'a', internalHost: 'a', internalPort: 8224 }]])
 })

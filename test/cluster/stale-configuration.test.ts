@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, join, type MemoryNodes, until } from './memory/memory-nodes.js'
 import { eventually } from './retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
@@ -98,7 +98,7 @@ t.test('a store that could not be preserved is not forgotten after a state trans
  * `isWritten`.
  */
 async function ordersOnB(t: Test, { isWritten = true } = {}) {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   const b = await nodes.start('b')
   await join(b, a, [])

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { Gate } from './memory/gate.js'
-import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, until } from './memory/memory-nodes.js'
 
 const MESSAGES = 3
 
 t.test(
   'a survivor can recover even if it has not yet received the events of one of its contexts',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, b] = await nodes.form('a', 'b')
     await nodes.append()
     await a!.administration.createContext({ context: 'orders', roles: [{ node: 'a', role: 'PRIMARY' }] })
@@ -28,7 +28,7 @@ t.test(
 )
 
 t.test('a survivor that restarts accepts nothing from its former cluster', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b', 'c')
   await nodes.append()
   await checkpointed(a!, 0)
@@ -62,7 +62,7 @@ t.test('a survivor that restarts accepts nothing from its former cluster', async
 })
 
 t.test('quorum-loss recovery requires the full id of the lost cluster, not a prefix', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b')
   await checkpointed(a!, 0)
   const lost = a!.administration.cluster!
@@ -71,7 +71,7 @@ t.test('quorum-loss recovery requires the full id of the lost cluster, not a pre
 })
 
 t.test('a survivor that starts slowly never connects to its former cluster', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')
   const token = await nodes.append()
   await until('c has the event', () => c!.eventStore.get('default').lastToken() === token)

@@ -3,7 +3,7 @@ import { clusterTemplate } from '../../plugins/cluster/routes/cluster-template.j
 import { hashToken, Passwords } from '../../src/access/index.js'
 import { type ClusterAdministration, readTemplate } from '../../src/cluster/index.js'
 import { ServerProcess } from '../support/server-process.js'
-import { join, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, rolesOf, until } from './memory/memory-nodes.js'
 
 const TEMPLATE = `axoniq.axonserver:
   cluster-template:
@@ -29,7 +29,7 @@ const read = (text: string) =>
 
 t.test('a template forms its cluster in any join order, and its export forms the same cluster', async t => {
   const form = async (text: string, order: string[]) => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const a = await nodes.start('a')
     await (a.administration as ClusterAdministration).applyTemplate((await read(text))!.template)
     for (const name of order) await join(await nodes.start(name), a, [])
@@ -58,7 +58,7 @@ t.test('a template forms its cluster in any join order, and its export forms the
 })
 
 t.test('an error in a template is reported with its line and key', async t => {
-  for (const [right, wrong, words] of [
+  for (const [right, wrong, expected] of [
     ['first: a', 'frist: a', /t.yml, line 3, .*\.frist: unknown key; expected one of/],
     ['first: a', 'first:', /line 3, .*first: a value is required/],
     ['first: a', 'first: a: b', /line 3: /],
@@ -79,7 +79,7 @@ t.test('an error in a template is reported with its line and key', async t => {
       /line 18, .*users\[0\]: .*context nowhere: the context does not exist/
     ]
   ] as const)
-    await t.rejects(read(TEMPLATE.replace(right, wrong)), words)
+    await t.rejects(read(TEMPLATE.replace(right, wrong)), expected)
 })
 
 t.test('a server applies the template in its directory', async t => {

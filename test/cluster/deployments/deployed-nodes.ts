@@ -9,7 +9,7 @@ import { shippedServer } from '../../support/shipped-server.js'
 import type { Namespaces } from '../processes/namespaces.js'
 
 /** A node's configuration as an operator would write it. The test adds no settings of its own. */
-export interface Deployed {
+export interface NodeDeployment {
   /** Index of the network namespace that represents the node's machine, container or pod. */
   readonly machine: number
   /** Host name inside the namespace. Defaults to the real host name. */
@@ -30,12 +30,12 @@ export class DeployedNodes {
   constructor(
     private readonly namespaces: Namespaces,
     /** Parent of the nodes' working directories. */
-    private readonly folder = tmpdir()
+    private readonly parentDirectory = tmpdir()
   ) {}
 
   async start(
     name: string,
-    { machine, hostname, properties = {}, env = {} }: Deployed
+    { machine, hostname, properties = {}, env = {} }: NodeDeployment
   ): Promise<ServerProcess> {
     const directory = this.directory(name)
     const lines = Object.entries(properties).map(
@@ -58,7 +58,7 @@ export class DeployedNodes {
   directory(name: string): string {
     const known = this.#directories.get(name)
     if (known !== undefined) return known
-    const made = mkdtempSync(join(this.folder, `myelin-${name}-`))
+    const made = mkdtempSync(join(this.parentDirectory, `myelin-${name}-`))
     this.#directories.set(name, made)
     return made
   }
@@ -92,7 +92,7 @@ export class DeployedNodes {
   }
 
   /** Runs a `myelin` command on the node's machine, in the node's working directory, and returns its output. Throws if it fails. */
-  async type(name: string, ...args: string[]): Promise<string> {
+  async runLocally(name: string, ...args: string[]): Promise<string> {
     const prefix = this.namespaces.prefix(this.#machines.get(name)!)
     const command = [...prefix, process.execPath, shippedServer(), ...args]
     const { code, output } = await run(command, { cwd: this.directory(name), deadlineMs: 60_000 })

@@ -5,15 +5,15 @@ import t, { type Test } from 'tap'
 import { until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { Namespaces } from '../processes/namespaces.js'
-import { type Deployed, DeployedNodes } from './deployed-nodes.js'
+import { DeployedNodes, type NodeDeployment } from './deployed-nodes.js'
 
 /**
  * Runs Axon Server's published deployment examples with their own properties files, environment variables, ports and host names. The access
  * control and TLS settings are omitted.
  */
 const MACHINES = 14
-const refusal = Namespaces.refusal()
-if (refusal !== undefined) t.plan(0, refusal)
+const skipReason = Namespaces.unavailableReason()
+if (skipReason !== undefined) t.plan(0, skipReason)
 else {
   const namespaces = Namespaces.create(MACHINES)
   t.teardown(() => namespaces.remove())
@@ -74,8 +74,8 @@ else {
     })
     await nodes.run('node-4', 'register-context', '-c', 'default', '-n', names.join())
     await nodes.settled('node-1')
-    const told = await nodes.quicktest(machine!, 'localhost', 'localhost:8125', 'localhost:8126')
-    for (const address of told) t.match(address, /^localhost:812[456]$/)
+    const addresses = await nodes.quicktest(machine!, 'localhost', 'localhost:8125', 'localhost:8126')
+    for (const address of addresses) t.match(address, /^localhost:812[456]$/)
 
     const leader = (await nodes.contexts('node-4')).find(({ context }) => context === 'default')!.leader!
     await nodes.server(leader).stop('SIGKILL')
@@ -113,7 +113,7 @@ else {
     t.same(membersOf(await nodes.contexts('node-3')), { _admin: names, default: names })
 
     const { properties } = localNode(machine!, 4)
-    const fourth: Deployed = { machine: machine!, properties: { ...properties, '_.tags.place': 'far' } }
+    const fourth: NodeDeployment = { machine: machine!, properties: { ...properties, '_.tags.place': 'far' } }
     await nodes.start('node-4', fourth)
     await nodes.run('node-4', 'register-node', '-h', 'localhost', '--no-contexts')
     const setRole = async (role: string) => {
@@ -150,9 +150,9 @@ else {
       'the events of node-4 are deleted',
       () => !existsSync(join(nodes.directory('node-4'), 'data/default'))
     )
-    const told = await nodes.quicktest(machine!, '--tag=place=far', 'localhost', 'localhost:8127')
+    const addresses = await nodes.quicktest(machine!, '--tag=place=far', 'localhost', 'localhost:8127')
     t.same(
-      told,
+      addresses,
       ['localhost:8127', 'localhost:8127'],
       'the application is directed to the node with a matching tag'
     )
@@ -187,8 +187,8 @@ else {
         { _admin: names, default: names },
         'node names default to the internal host names'
       )
-      const told = await nodes.quicktest(machine!, 'localhost:8124', 'localhost:8125', 'localhost:8126')
-      for (const address of told) t.match(address, /^localhost:812[456]$/)
+      const addresses = await nodes.quicktest(machine!, 'localhost:8124', 'localhost:8125', 'localhost:8126')
+      for (const address of addresses) t.match(address, /^localhost:812[456]$/)
     }
   )
 
@@ -208,8 +208,8 @@ else {
     t.same(membersOf(await nodes.contexts('axonserver-2')), { _admin: names, default: names })
     for (const name of names)
       t.notMatch(nodes.server(name).output, / ERROR /, 'starting simultaneously logs no errors')
-    const told = await nodes.quicktest(machines[1]!, ...names)
-    for (const address of told) t.match(address, /^axonserver-[123]:8124$/)
+    const addresses = await nodes.quicktest(machines[1]!, ...names)
+    for (const address of addresses) t.match(address, /^axonserver-[123]:8124$/)
   })
 
   deployment('a StatefulSet scales from one pod to three', 3, async (t, nodes, machines) => {
@@ -254,8 +254,8 @@ else {
     t.same(membersOf(await nodes.contexts('axonserver-0')).default, names, 'a stopped pod stays registered')
     await start('axonserver-2')
     await nodes.settled('axonserver-2')
-    const told = await nodes.quicktest(machines[0]!, `axonserver-1.${domain}`)
-    t.match(told, [/^axonserver-[012]\.axonserver\.running-ee\.svc\.cluster\.local:8124$/])
+    const addresses = await nodes.quicktest(machines[0]!, `axonserver-1.${domain}`)
+    t.match(addresses, [/^axonserver-[012]\.axonserver\.running-ee\.svc\.cluster\.local:8124$/])
   })
 
   deployment(
@@ -264,10 +264,10 @@ else {
     async (t, nodes, machines) => {
       const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
       const [internal, external] = ['running-ee.svc.cluster.local', '__PUBLIC_DOMAIN__']
-      const place = (addresses: readonly number[]) => {
+      const assignHosts = (podMachines: readonly number[]) => {
         const hosts = names.flatMap((name, i) =>
           [internal, external].map(
-            domain => [`${name}.${domain}`, namespaces.address(addresses[i]!)] as const
+            domain => [`${name}.${domain}`, namespaces.address(podMachines[i]!)] as const
           )
         )
         for (const machine of machines) namespaces.setHosts(machine, new Map(hosts))
@@ -285,16 +285,16 @@ else {
           },
           env: { AXONIQ_AXONSERVER_NAME: name, AXONIQ_AXONSERVER_HOSTNAME: name }
         })
-      place(machines)
+      assignHosts(machines)
       await Promise.all(names.map((name, i) => start(name, machines[i]!)))
       await formed(nodes, names)
       t.match(nodes.server('axonserver-1').output, /__PUBLIC_DOMAIN__ looks like an unresolved placeholder/)
-      const told = await nodes.quicktest(machines[0]!, ...names.map(name => `${name}.${internal}`))
-      for (const address of told) t.match(address, /^axonserver-[123]\.__PUBLIC_DOMAIN__:8124$/)
+      const addresses = await nodes.quicktest(machines[0]!, ...names.map(name => `${name}.${internal}`))
+      for (const address of addresses) t.match(address, /^axonserver-[123]\.__PUBLIC_DOMAIN__:8124$/)
 
       await nodes.server('axonserver-3').stop('SIGKILL')
       await append(nodes, 'axonserver-1')
-      place([machines[0]!, machines[1]!, machines[3]!])
+      assignHosts([machines[0]!, machines[1]!, machines[3]!])
       await start('axonserver-3', machines[3]!)
       await until('the new pod resumes as the existing member', async () => {
         const list = await nodes.run('axonserver-1', 'cluster')
@@ -307,7 +307,7 @@ else {
 }
 
 /** Returns the properties that the example's start script writes. */
-function localNode(machine: number, number: number, contexts?: string): Deployed {
+function localNode(machine: number, number: number, contexts?: string): NodeDeployment {
   return {
     machine,
     properties: {

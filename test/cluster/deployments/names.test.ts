@@ -14,8 +14,8 @@ interface Myself {
 }
 
 const MACHINES = 5
-const refusal = Namespaces.refusal()
-if (refusal !== undefined) t.plan(0, refusal)
+const skipReason = Namespaces.unavailableReason()
+if (skipReason !== undefined) t.plan(0, skipReason)
 else {
   const namespaces = Namespaces.create(MACHINES)
   t.teardown(() => namespaces.remove())
@@ -66,11 +66,12 @@ else {
     await nodes.settled('archive')
     const members = (await nodes.contexts('shop'))[0]!.roles.map(({ node }) => node)
     t.same(members.sort(), ['archive', 'box', 'box3'])
-    const told = await nodes.quicktest(client, 'box.example.com', 'outside.public:9124', 'shop')
-    for (const address of told) t.match(address, /^(box\.example\.com:8124|outside\.public:9124|shop:8124)$/)
+    const addresses = await nodes.quicktest(client, 'box.example.com', 'outside.public:9124', 'shop')
+    for (const address of addresses)
+      t.match(address, /^(box\.example\.com:8124|outside\.public:9124|shop:8124)$/)
 
     await nodes.server('archive').stop()
-    for (const [change, words] of [
+    for (const [change, expected] of [
       [
         { '_.name': 'attic' },
         /archive at inside\.private:9224, but was started as attic at inside\.private:9224/
@@ -82,7 +83,7 @@ else {
       ]
     ] as const) {
       const start = nodes.start('archive', { ...archive, properties: { ...named, ...change } })
-      await t.rejects(start, words, `refuses to start with a changed ${Object.keys(change)}`)
+      await t.rejects(start, expected, `refuses to start with a changed ${Object.keys(change)}`)
     }
     await nodes.start('archive', {
       ...archive,

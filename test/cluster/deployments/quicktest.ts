@@ -29,16 +29,16 @@ const entryWith = {
 for (const server of args.filter(arg => !arg.startsWith('--'))) {
   const entry = new BytesClient(server.includes(':') ? server : `${server}:${PORT}`, undefined, entryWith)
   const client = { clientId: 'quicktest', componentName: 'quicktest', version: '', tags }
-  const answer = await entry.unary(
+  const response = await entry.unary(
     '/io.axoniq.axonserver.grpc.control.PlatformService/GetPlatformServer',
     encodeMessage(ClientIdentification, client)
   )
-  const { hostName, grpcPort } = decodeMessage(PlatformInfo, answer).primary!
-  const told = `${hostName}:${grpcPort}`
-  const application = await WellBehavedClient.connect(told, entryWith)
+  const { hostName, grpcPort } = decodeMessage(PlatformInfo, response).primary!
+  const address = `${hostName}:${grpcPort}`
+  const application = await WellBehavedClient.connect(address, entryWith)
   await application.check()
   application.close()
   entry.close()
-  console.log(told)
+  console.log(address)
 }
 process.exit()

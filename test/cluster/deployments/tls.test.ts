@@ -14,19 +14,19 @@ import { authority, keyStore, selfSigned, signed } from './openssl.js'
  * with the same openssl options as in the examples' scripts: X.509 version 1, with only a common name.
  */
 const MACHINES = 9
-const refusal = Namespaces.refusal() ?? missingProgram('openssl')
-if (refusal !== undefined) t.plan(0, refusal)
+const skipReason = Namespaces.unavailableReason() ?? missingProgram('openssl')
+if (skipReason !== undefined) t.plan(0, skipReason)
 else {
   const namespaces = Namespaces.create(MACHINES)
   t.teardown(() => namespaces.remove())
   const deploy = (t: Test) => {
-    const folder = mkdtempSync(join(tmpdir(), 'myelin-tls-'))
-    const nodes = new DeployedNodes(namespaces, folder)
+    const root = mkdtempSync(join(tmpdir(), 'myelin-tls-'))
+    const nodes = new DeployedNodes(namespaces, root)
     t.teardown(async () => {
       await nodes.remove()
-      rmSync(folder, { recursive: true, force: true })
+      rmSync(root, { recursive: true, force: true })
     })
-    return { folder, nodes }
+    return { folder: root, nodes }
   }
 
   t.test(
@@ -65,7 +65,7 @@ else {
         server.output,
         /for axonserver\.megacorp\.com, but this node advertises axonserver\.localdomain/
       )
-      t.match(await nodes.type('node', 'contexts', '-s', '-i'), /^default /m)
+      t.match(await nodes.runLocally('node', 'contexts', '-s', '-i'), /^default /m)
       const application = ['--token=the-token-of-the-applications', `--ca=${directory}/tls.crt`]
       await t.rejects(nodes.quicktest(machine, ...application, 'axonserver.localdomain'), /UNAVAILABLE/)
 
@@ -78,7 +78,7 @@ else {
         'axonserver.localdomain:8124'
       ])
       t.match(
-        await nodes.type(
+        await nodes.runLocally(
           'node',
           'contexts',
           '-S',
@@ -92,16 +92,16 @@ else {
   )
 
   t.test('nodes join once their certificates match their host names', { timeout: 180_000 }, async t => {
-    const { folder, nodes } = deploy(t)
+    const { folder: root, nodes } = deploy(t)
     const machine = 1
     const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
     const hosts = names.flatMap(name => [`${name}.megacorp.com`, `${name}.rakis.nl`])
     namespaces.setHosts(machine, new Map(hosts.map(host => [host, '127.0.0.1'])))
-    authority(folder, 'rootCA', 'megacorp.com')
+    authority(root, 'rootCA', 'megacorp.com')
     const start = (number: number, domain: string) => {
       const name = `axonserver-${number}`
       const host = `${name}.${domain}`
-      signed(nodes.directory(name), host, join(folder, 'rootCA'), host)
+      signed(nodes.directory(name), host, join(root, 'rootCA'), host)
       return nodes.start(name, { machine, properties: localNode(number, domain) })
     }
     await Promise.all([start(1, 'megacorp.com'), start(2, 'rakis.nl'), start(3, 'rakis.nl')])
@@ -111,7 +111,7 @@ else {
         .waitFor(/axonserver-1\.rakis\.nl presented a certificate for axonserver-1\.megacorp\.com/, 30_000)
     const contexts = async () => {
       const url = 'https://axonserver-1.megacorp.com:8024'
-      const list = await nodes.type(
+      const list = await nodes.runLocally(
         'axonserver-1',
         'contexts',
         '-S',
@@ -133,22 +133,22 @@ else {
     await until('all nodes have joined', async () => have(await contexts(), 3))
     const registered = ['register-user', '-u', 'admin', '-p', 'test', '-r', 'ADMIN']
     const secure = ['-S', 'https://axonserver-1.megacorp.com:8024', '--cacert', '../rootCA.crt']
-    await nodes.type('axonserver-1', ...registered, ...secure)
-    t.match(await nodes.type('axonserver-1', 'users', ...secure), /^admin/m)
+    await nodes.runLocally('axonserver-1', ...registered, ...secure)
+    t.match(await nodes.runLocally('axonserver-1', 'users', ...secure), /^admin/m)
   })
 
   t.test('a cluster of StatefulSets serves a renewed certificate', { timeout: 180_000 }, async t => {
-    const { folder, nodes } = deploy(t)
+    const { folder: root, nodes } = deploy(t)
     const domain = 'running-ee.svc.cluster.local'
     const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
     const machineOf = (name: string) => 2 + names.indexOf(name)
     const hosts = new Map(names.map(name => [`${name}.${domain}`, namespaces.address(machineOf(name))]))
-    authority(folder, 'internal-ca', domain)
+    authority(root, 'internal-ca', domain)
     const issueFor = (name: string) => {
       const ssl = join(nodes.directory(name), 'ssl')
       mkdirSync(ssl, { recursive: true })
-      signed(ssl, `${name}.${domain}`, join(folder, 'internal-ca'), 'tls')
-      copyFileSync(join(folder, 'internal-ca.crt'), join(ssl, 'internal-ca.crt'))
+      signed(ssl, `${name}.${domain}`, join(root, 'internal-ca'), 'tls')
+      copyFileSync(join(root, 'internal-ca.crt'), join(ssl, 'internal-ca.crt'))
     }
     const start = (name: string) => {
       namespaces.setHosts(machineOf(name), hosts)
@@ -184,26 +184,28 @@ else {
     await Promise.all(names.map(start))
     const url = `https://axonserver-1.${domain}:8024`
     await until('all nodes have joined', async () => {
-      const list = JSON.parse(await nodes.type('axonserver-1', 'contexts', '-i', '-S', url, '-o', 'json'))
+      const list = JSON.parse(
+        await nodes.runLocally('axonserver-1', 'contexts', '-i', '-S', url, '-o', 'json')
+      )
       return (
         list.length === 2 &&
         (list as ListedContext[]).every(({ roles, changePending }) => roles.length === 3 && !changePending)
       )
     })
     await t.rejects(
-      nodes.type('axonserver-1', 'contexts', '-i', '-S', `https://axonserver-2.${domain}:8024`),
+      nodes.runLocally('axonserver-1', 'contexts', '-i', '-S', `https://axonserver-2.${domain}:8024`),
       /AXONIQ-1000.* Pass a token with -t/,
       'the local system token is not sent to another machine'
     )
     const token = 'a-token-of-their-own'
     const register = ['register-application', '-a', 'quicktester', '-T', token, '-r', 'USE_CONTEXT@default']
-    await nodes.type('axonserver-1', ...register, '-i', '-S', url)
+    await nodes.runLocally('axonserver-1', ...register, '-i', '-S', url)
     const servers = names.map(name => `${name}.${domain}`)
     const quicktest = () =>
       nodes.quicktest(
         machineOf('axonserver-2'),
         `--token=${token}`,
-        `--ca=${folder}/internal-ca.crt`,
+        `--ca=${root}/internal-ca.crt`,
         ...servers
       )
     for (const address of await quicktest())
@@ -216,17 +218,17 @@ else {
   })
 
   t.test('nodes can require mTLS from both clients and peers', { timeout: 180_000 }, async t => {
-    const { folder, nodes } = deploy(t)
+    const { folder: root, nodes } = deploy(t)
     const machine = 5
     const domain = 'megacorp.com'
     const hostOf = (number: number) => `axonserver-${number}.${domain}`
     namespaces.setHosts(machine, new Map([1, 2, 3, 4].map(number => [hostOf(number), '127.0.0.1'])))
-    authority(folder, 'rootCA', domain)
-    authority(folder, 'otherCA', domain)
-    signed(folder, 'operator', join(folder, 'rootCA'), 'operator')
+    authority(root, 'rootCA', domain)
+    authority(root, 'otherCA', domain)
+    signed(root, 'operator', join(root, 'rootCA'), 'operator')
     const start = (number: number, ca = 'rootCA', changes = {}) => {
       const name = `axonserver-${number}`
-      signed(nodes.directory(name), hostOf(number), join(folder, ca), hostOf(number))
+      signed(nodes.directory(name), hostOf(number), join(root, ca), hostOf(number))
       const mutual = {
         '_.ssl.client-auth': 'require',
         '_.ssl.trust-manager-file': '../rootCA.crt',
@@ -241,11 +243,14 @@ else {
     const server = ['-S', `https://${hostOf(1)}:8024`, '--cacert', '../rootCA.crt']
     const identity = ['--cert', '../operator.crt', '--key', '../operator.key']
     const members = async () => {
-      const list = await nodes.type('axonserver-1', 'contexts', ...server, ...identity, '-o', 'json')
+      const list = await nodes.runLocally('axonserver-1', 'contexts', ...server, ...identity, '-o', 'json')
       return (JSON.parse(list) as ListedContext[]).map(({ roles }) => roles.length)
     }
     await until('all nodes have joined', async () => String(await members()) === '3,3')
-    await t.rejects(nodes.type('axonserver-1', 'contexts', ...server), /specify one with --cert and --key/)
+    await t.rejects(
+      nodes.runLocally('axonserver-1', 'contexts', ...server),
+      /specify one with --cert and --key/
+    )
 
     const register = [
       'register-application',
@@ -256,10 +261,10 @@ else {
       '-r',
       'USE_CONTEXT@default'
     ]
-    await nodes.type('axonserver-1', ...register, ...server, ...identity)
-    const application = ['--token=a-token-of-their-own', `--ca=${folder}/rootCA.crt`]
+    await nodes.runLocally('axonserver-1', ...register, ...server, ...identity)
+    const application = ['--token=a-token-of-their-own', `--ca=${root}/rootCA.crt`]
     await t.rejects(nodes.quicktest(machine, ...application, hostOf(1)), /UNAVAILABLE/)
-    const shown = [`--cert=${folder}/operator.crt`, `--key=${folder}/operator.key`]
+    const shown = [`--cert=${root}/operator.crt`, `--key=${root}/operator.key`]
     t.match(await nodes.quicktest(machine, ...application, ...shown, hostOf(1)), [/^axonserver-[123]\./])
 
     const plain = await start(4, 'rootCA', {
@@ -315,7 +320,7 @@ else {
       t.same(await nodes.quicktest(other, ...application, host), [`${host}:8124`])
       await t.rejects(nodes.quicktest(other, `--ca=${ssl}/tls.crt`, host), /AXONIQ-1000/)
       const users = (token: string) =>
-        nodes.type(
+        nodes.runLocally(
           'axonserver',
           'users',
           '-S',
@@ -348,7 +353,7 @@ else {
     t.equal((await fetch(`${nodes.url('axonserver')}/actuator/info`)).status, 200)
     t.same(await nodes.quicktest(machine, '--token=my-token', 'axonserver-0'), ['axonserver-0:8124'])
     t.match(
-      await nodes.type('axonserver', 'contexts'),
+      await nodes.runLocally('axonserver', 'contexts'),
       /^default /m,
       'the system token works without an admin token'
     )

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { checkpointed, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, createNodes, type MemoryNodes, until } from '../memory/memory-nodes.js'
 
 const MISSING = /\/events\/default is missing or empty.* mount it and restart this node/
 
@@ -14,7 +14,7 @@ async function restartWithoutEvents(nodes: MemoryNodes, name: string) {
 }
 
 t.test('a single node reports its missing volume, and does not advise quorum-loss recovery', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await nodes.form('a')
   await nodes.append()
   const { administration, cluster } = await restartWithoutEvents(nodes, 'a')
@@ -31,7 +31,7 @@ t.test('a single node reports its missing volume, and does not advise quorum-los
 })
 
 t.test('the other nodes report why a replica is closed', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await nodes.form('a', 'b', 'c')
   await nodes.append()
   const findings = () => nodes.node('a').administration.health().findings

@@ -25,7 +25,8 @@ function context(name: string, leader: string | null, ...members: MemberFacts[])
 function cluster(...contexts: ContextFacts[]): ClusterFacts {
   const members = contexts.flatMap(({ members }) => members)
   const nodes = [...new Set(members.map(({ node }) => node))].map(name => {
-    const is = (wanted: MemberState) => members.some(({ node, state }) => node === name && state === wanted)
+    const is = (expected: MemberState) =>
+      members.some(({ node, state }) => node === name && state === expected)
     const isEmpty = is('empty')
     return {
       name,
@@ -40,13 +41,13 @@ function cluster(...contexts: ContextFacts[]): ClusterFacts {
   return { node: 'a', nodes, contexts }
 }
 
-const verdict = (...contexts: ContextFacts[]) => new HealthEvaluator().evaluate(cluster(...contexts), 1000)
+const evaluate = (...contexts: ContextFacts[]) => new HealthEvaluator().evaluate(cluster(...contexts), 1000)
 
 t.test('the cluster is healthy only if every member is healthy', async t => {
   const well = { severity: 'works', findings: [] }
-  t.same(verdict(), well)
-  t.same(verdict(context('x', 'a', p('a'))), well, 'a single node')
-  t.same(verdict(context('x', 'a', p('a'), p('b'), p('c'), backup('d'))), well)
+  t.same(evaluate(), well)
+  t.same(evaluate(context('x', 'a', p('a'))), well, 'a single node')
+  t.same(evaluate(context('x', 'a', p('a'), p('b'), p('c'), backup('d'))), well)
   const others: Partial<Record<MemberState, string>> = {
     unreachable: 'nodeSilent',
     empty: 'nodeEmpty',
@@ -56,14 +57,14 @@ t.test('the cluster is healthy only if every member is healthy', async t => {
     catchingUp: 'copyIncomplete'
   }
   for (const [state, kind] of Object.entries(others)) {
-    const found = verdict(context('x', 'a', p('a'), p('b'), p('c', state as MemberState)))
+    const found = evaluate(context('x', 'a', p('a'), p('b'), p('c', state as MemberState)))
     t.match(found, { severity: 'degraded', findings: [{ kind, nodes: ['c'], contexts: ['x'], since: 1000 }] })
     t.equal(found.findings.length, 1)
   }
 })
 
 t.test('reports whether one more failure would block a context', async t => {
-  const meaning = (...members: MemberFacts[]) => verdict(context('x', 'a', ...members)).findings[0]?.meaning
+  const meaning = (...members: MemberFacts[]) => evaluate(context('x', 'a', ...members)).findings[0]?.meaning
   const atRisk = 'Service is not affected, but one more node failure would block appends to x'
   t.equal(meaning(p('a'), p('b'), p('c', 'unreachable')), atRisk)
   t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'unreachable')), 'Service is not affected')
@@ -75,7 +76,7 @@ t.test('reports whether one more failure would block a context', async t => {
 })
 
 t.test('after a quorum loss, names the nodes that can restore the quorum', async t => {
-  const found = verdict(context('x', null, p('a'), p('b', 'unreachable'), p('c', 'unreachable')))
+  const found = evaluate(context('x', null, p('a'), p('b', 'unreachable'), p('c', 'unreachable')))
   t.match(found, { severity: 'broken', findings: [{ kind: 'noMajority', nodes: ['b', 'c'] }] })
   t.equal(found.findings.length, 1, 'the same nodes are not reported twice')
   t.match(found.findings[0], {
@@ -83,7 +84,9 @@ t.test('after a quorum loss, names the nodes that can restore the quorum', async
     meaning: 'b and c are unreachable, and the remaining primaries do not form a quorum',
     remedy: /^Start b and c again; a majority of the primaries is sufficient/
   })
-  const [first, second] = verdict(context('x', null, p('a'), p('b', 'unreachable'), p('c', 'empty'))).findings
+  const [first, second] = evaluate(
+    context('x', null, p('a'), p('b', 'unreachable'), p('c', 'empty'))
+  ).findings
   t.match(first, { kind: 'noMajority', nodes: ['b'], remedy: /^Start b again/ })
   t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /register it again once a quorum is available/ })
 })
@@ -91,7 +94,7 @@ t.test('after a quorum loss, names the nodes that can restore the quorum', async
 t.test('offers recovery of a single context only while _admin has a quorum', async t => {
   const lost = context('x', null, p('a'), p('b', 'unreachable'))
   const remedy = (admin: ContextFacts) =>
-    verdict(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
+    evaluate(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
   t.match(remedy(context('_admin', 'a', p('a'))), /continue-alone -c x -S/)
   t.match(
     remedy(context('_admin', null, p('a'), p('b', 'unreachable'), p('c', 'unreachable'))),
@@ -116,25 +119,25 @@ t.test(
 t.test('proposes a survivor that has the offloaded events', async t => {
   const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
   const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'unreachable'), secondary)
-  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
+  const { findings } = evaluate(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
 })
 
 t.test('proposes a survivor whose events are intact', async t => {
   const corrupt = { group: 1, ranges: [[2, 3]], isClosed: false } as const
   const lost = context('x', null, { ...p('a'), corrupt }, p('b', 'unreachable'), backup('c'))
-  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
+  const { findings } = evaluate(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings.find(({ kind }) => kind === 'noMajority')?.remedy, /continue-alone -S http:\/\/c:8024$/)
 })
 
 t.test('advises registering, not starting, an active backup that is running without its data', async t => {
-  const { findings } = verdict(context('x', 'a', p('a'), backup('b', 'empty')))
+  const { findings } = evaluate(context('x', 'a', p('a'), backup('b', 'empty')))
   t.match(findings, [{ kind: 'backupMissing', remedy: /register-node -S http:\/\/b:8024/ }])
 })
 
 t.test('nodes without a replica cannot restore the quorum, even if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'catchingUp')), primaries: 2 }
-  t.match(verdict(two).findings[0], {
+  t.match(evaluate(two).findings[0], {
     kind: 'copiesLost',
     nodes: ['b', 'c'],
     remedy: /recover from the quorum loss/
@@ -142,7 +145,7 @@ t.test('nodes without a replica cannot restore the quorum, even if all are conne
 })
 
 t.test('reports an election in progress if a quorum is reachable but there is no leader', async t => {
-  t.match(verdict(context('x', null, p('a'), p('b'), p('c', 'unreachable'))).findings[0], {
+  t.match(evaluate(context('x', null, p('a'), p('b'), p('c', 'unreachable'))).findings[0], {
     severity: 'broken',
     kind: 'noLeader',
     nodes: ['a', 'b']
@@ -150,17 +153,17 @@ t.test('reports an election in progress if a quorum is reachable but there is no
 })
 
 t.test('a missing active backup blocks all appends', async t => {
-  const found = verdict(context('x', 'a', p('a'), p('b'), backup('c', 'unreachable'))).findings
+  const found = evaluate(context('x', 'a', p('a'), p('b'), backup('c', 'unreachable'))).findings
   t.match(found, [{ severity: 'broken', kind: 'backupMissing', nodes: ['c'], contexts: ['x'] }])
   t.match(found[0]!.remedy, 'myelin add-node-to-context -c x -n c -r PASSIVE_BACKUP')
 })
 
 t.test('full disks block a context once the remaining primaries do not form a quorum', async t => {
-  t.match(verdict(context('x', 'a', p('a', 'diskFull'))), {
+  t.match(evaluate(context('x', 'a', p('a', 'diskFull'))), {
     severity: 'broken',
     findings: [{ kind: 'disksFull', nodes: ['a'] }]
   })
-  t.match(verdict(context('x', 'a', p('a'), p('b'), p('c', 'diskFull'))), { severity: 'degraded' })
+  t.match(evaluate(context('x', 'a', p('a'), p('b'), p('c', 'diskFull'))), { severity: 'degraded' })
 })
 
 t.test(
@@ -168,25 +171,25 @@ t.test(
   async t => {
     const members = [p('a'), p('b', 'unreachable')]
     const names = ['_admin', 'k', 'l', 'm', 'n', 'o', 'q', 'r']
-    const [finding, ...others] = verdict(...names.map(name => context(name, null, ...members))).findings
+    const [finding, ...others] = evaluate(...names.map(name => context(name, null, ...members))).findings
     t.same(others, [])
     t.same(finding?.contexts, names)
     t.equal(finding?.title, 'Appends to k, l, m, n, o and 2 more are blocked')
     t.match(finding?.meaning, /Changes to nodes, contexts and users are also blocked$/)
     t.equal(
-      verdict(context('_admin', null, ...members)).findings[0]?.title,
+      evaluate(context('_admin', null, ...members)).findings[0]?.title,
       'Changes to nodes, contexts and users are blocked'
     )
   }
 )
 
 t.test('keeps the start time of a finding even if its cause changes', async t => {
-  const judge = new HealthEvaluator()
+  const evaluator = new HealthEvaluator()
   const sinceAt = (nowMs: number, ...members: MemberFacts[]) =>
-    judge.evaluate(cluster(context('x', null, ...members)), nowMs).findings[0]?.since
+    evaluator.evaluate(cluster(context('x', null, ...members)), nowMs).findings[0]?.since
   t.equal(sinceAt(1000, p('a'), p('b')), 1000)
   t.equal(sinceAt(5000, p('a'), p('b', 'unreachable')), 1000)
-  judge.evaluate(cluster(context('x', 'a', p('a'), p('b'))), 6000)
+  evaluator.evaluate(cluster(context('x', 'a', p('a'), p('b'))), 6000)
   t.equal(sinceAt(7000, p('a'), p('b', 'unreachable')), 7000)
 })
 
@@ -217,7 +220,7 @@ t.test('counts intact events only on replicas that are reachable and store those
     corrupt: { group: 1, ranges, isClosed: member.state === 'stopped' }
   })
   const found = (leader: string | null, ...members: MemberFacts[]) =>
-    verdict(context('x', leader, ...members)).findings.map(({ severity, title }) => `${severity}: ${title}`)
+    evaluate(context('x', leader, ...members)).findings.map(({ severity, title }) => `${severity}: ${title}`)
   const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
   t.same(found('a', corrupt(p('a'), [5, 6]), p('b'), p('c')), [
     'degraded: Event 5 of x: 2 of 3 replicas are intact'
@@ -237,7 +240,9 @@ t.test('counts intact events only on replicas that are reachable and store those
     ['broken: Events 1-2 of x: 2 of 3 replicas are intact'],
     'closed replicas reopen automatically, so quorum-loss recovery is not advised'
   )
-  const two = verdict(...['x', 'y'].map((name, i) => context(name, 'a', corrupt(p('a'), [i, i + 1]), p('b'))))
+  const two = evaluate(
+    ...['x', 'y'].map((name, i) => context(name, 'a', corrupt(p('a'), [i, i + 1]), p('b')))
+  )
   t.same(
     two.findings.map(({ contexts }) => contexts),
     [['x'], ['y']]

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { join, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
+import { createNodes, join, type MemoryNodes, until } from '../memory/memory-nodes.js'
 
 /** Waits until a node reports exactly these findings, each written as `kind nodes contexts`. */
-async function found(nodes: MemoryNodes, by: string, ...expected: string[]): Promise<void> {
+async function untilFindings(nodes: MemoryNodes, by: string, ...expected: string[]): Promise<void> {
   const { administration } = nodes.node(by)
   let now = ''
   await until(`${by} reports ${expected.join(' and ') || 'nothing'}`, () => {
@@ -15,40 +15,40 @@ async function found(nodes: MemoryNodes, by: string, ...expected: string[]): Pro
 }
 
 t.test('every node reports a node that has lost its disk as missing until it rejoins', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b', 'c')
-  for (const node of ['a', 'b', 'c']) await found(nodes, node)
+  for (const node of ['a', 'b', 'c']) await untilFindings(nodes, node)
   nodes.crash('c')
-  for (const node of ['a', 'b']) await found(nodes, node, 'nodeSilent c _admin,default')
+  for (const node of ['a', 'b']) await untilFindings(nodes, node, 'nodeSilent c _admin,default')
   const c = await nodes.start('c')
-  for (const node of ['a', 'b']) await found(nodes, node, 'nodeEmpty c _admin,default')
+  for (const node of ['a', 'b']) await untilFindings(nodes, node, 'nodeEmpty c _admin,default')
   t.match(
     a!.administration.nodes().map(({ connected }) => connected),
     [true, true, false]
   )
   await join(c, a!)
-  for (const node of ['a', 'b', 'c']) await found(nodes, node)
+  for (const node of ['a', 'b', 'c']) await untilFindings(nodes, node)
 })
 
 t.test('after a quorum loss, the survivor names the nodes to start', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   await nodes.form('a', 'b', 'c')
   nodes.crash('b')
   const disk = nodes.crash('c')
-  await found(nodes, 'a', 'noMajority b,c _admin,default')
+  await untilFindings(nodes, 'a', 'noMajority b,c _admin,default')
   await nodes.start('c', disk)
-  await found(nodes, 'a', 'nodeSilent b _admin,default')
+  await untilFindings(nodes, 'a', 'nodeSilent b _admin,default')
 })
 
 t.test('a surviving backup node outside _admin proposes recovery of the whole cluster', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a')
   const b = await nodes.start('b')
   await join(b, a!, [])
   await a!.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
   await nodes.settled()
   nodes.crash('a')
-  await found(nodes, 'b', 'noMajority a default')
+  await untilFindings(nodes, 'b', 'noMajority a default')
   await until('the remedy names no context', () =>
     /continue-alone -S/.test(b.administration.health().findings[0]!.remedy)
   )
@@ -56,14 +56,14 @@ t.test('a surviving backup node outside _admin proposes recovery of the whole cl
 })
 
 t.test('every node reports that a missing active backup blocks appends', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a', 'b')
   await join(await nodes.start('c'), a!, [])
   await a!.administration.setMember('default', { node: 'c', role: 'ACTIVE_BACKUP' })
   await nodes.settled()
-  for (const node of ['a', 'b', 'c']) await found(nodes, node)
+  for (const node of ['a', 'b', 'c']) await untilFindings(nodes, node)
   nodes.crash('c')
-  for (const node of ['a', 'b']) await found(nodes, node, 'backupMissing c default')
+  for (const node of ['a', 'b']) await untilFindings(nodes, node, 'backupMissing c default')
   await a!.administration.setMember('default', { node: 'c', role: 'PASSIVE_BACKUP' })
-  for (const node of ['a', 'b']) await found(nodes, node, 'nodeSilent c default')
+  for (const node of ['a', 'b']) await untilFindings(nodes, node, 'nodeSilent c default')
 })

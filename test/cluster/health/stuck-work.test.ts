@@ -1,13 +1,13 @@
 import t from 'tap'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { checkpointed, join, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, createNodes, join, until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
 
 const failing = ({ administration }: MemoryNode) =>
   administration.health().findings.find(({ kind }) => kind === 'changeFailing')
 
-async function withNewcomer(t: Parameters<typeof nodesOf>[0]) {
-  const nodes = nodesOf(t)
+async function withNewcomer(t: Parameters<typeof createNodes>[0]) {
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await nodes.append()
   await checkpointed(a, ...a.consensus.groups())

@@ -58,7 +58,7 @@ const role = (id: number, now: GroupRole): MemberChange => ({ kind: 'role', id, 
 const DEAD = { isActive: false }
 const BEHIND = { match: 5 }
 
-const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipStep | 'wait'][] = [
+const TABLE: readonly [claim: string, desired: Member[], LeaderView, MembershipStep | 'wait'][] = [
   [
     'a group that has the desired members is settled',
     [member(1), member(2)],
@@ -239,9 +239,9 @@ const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipSt
   ]
 ]
 
-for (const [claim, wanted, given, expected] of TABLE) {
+for (const [claim, desired, given, expected] of TABLE) {
   t.test(claim, async t => {
-    const step = nextStep(wanted, given)
+    const step = nextStep(desired, given)
     if (expected === 'wait') t.equal(step.kind, 'wait')
     else t.same(step, expected)
   })
@@ -264,33 +264,33 @@ t.test('every desired membership is reachable from every other one', async t => 
       const start = [0, 1, 2].flatMap(i =>
         pick(from, i) === undefined ? [] : [member(i + 2, pick(from, i)!)]
       )
-      const wanted = [0, 1, 2].flatMap(i => {
+      const desired = [0, 1, 2].flatMap(i => {
         const wish = pick(to, i)
         if (wish === undefined) return []
         const had = pick(from, i)
         const keepsId = had !== undefined && (had === MO) === (wish === MO)
         return [member(keepsId ? i + 2 : i + 12, wish, `n${i + 2}`)]
       })
-      const steps = settle([member(1), ...start], [member(1), ...wanted])
-      if (steps > 20) t.fail(`from ${JSON.stringify(start)} to ${JSON.stringify(wanted)}`)
+      const steps = settle([member(1), ...start], [member(1), ...desired])
+      if (steps > 20) t.fail(`from ${JSON.stringify(start)} to ${JSON.stringify(desired)}`)
     }
   }
   t.pass('each is reached within 20 steps')
 })
 
 /** Returns the number of steps until the group is settled, or 21 if it needs more than 20 or never settles. */
-function settle(start: readonly Member[], wanted: readonly Member[]): number {
+function settle(start: readonly Member[], desired: readonly Member[]): number {
   let members = start
   for (let steps = 0; steps <= 20; steps++) {
-    const step = nextStep(wanted, facts(members))
+    const step = nextStep(desired, facts(members))
     if (step.kind === 'settled') return steps
     if (step.kind === 'wait') return 21
-    for (const taken of step.changes) members = taking(members, taken)
+    for (const taken of step.changes) members = applyChange(members, taken)
   }
   return 21
 }
 
-function taking(members: readonly Member[], taken: MemberChange): readonly Member[] {
+function applyChange(members: readonly Member[], taken: MemberChange): readonly Member[] {
   if (taken.kind === 'add') return [...members, taken.member]
   if (taken.kind === 'remove') return members.filter(({ id }) => id !== taken.id)
   return members.map(other => (other.id === taken.id ? { ...other, ...taken } : other))

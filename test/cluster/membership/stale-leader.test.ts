@@ -1,8 +1,8 @@
 import t from 'tap'
-import { nodesOf, until } from '../memory/memory-nodes.js'
+import { createNodes, until } from '../memory/memory-nodes.js'
 
 t.test('a leader with a stale configuration does not undo later changes', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b, , d] = await nodes.form('a', 'b', 'c', 'd')
   const { administration, cluster, consensus } = a!
   const { group } = cluster.admin.metadata.find('default')!

@@ -1,9 +1,9 @@
 import t from 'tap'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { nodesOf, until } from '../memory/memory-nodes.js'
+import { createNodes, until } from '../memory/memory-nodes.js'
 
 t.test('a node cannot be unregistered while a context that it is leaving still needs its vote', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [{ administration, cluster }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
   for (const context of ['_admin', 'default']) await administration.transferLeadership(context, 'a')
   const disk = nodes.crash('c')
@@ -22,7 +22,7 @@ t.test('a node cannot be unregistered while a context that it is leaving still n
 t.test(
   'a needed voter cannot be unregistered even if it is down and the leader of _admin has no replica',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [{ administration }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
     await administration.transferLeadership('_admin', 'a')
     const roles = ['b', 'c'].map(node => ({ node, role: 'PRIMARY' }))

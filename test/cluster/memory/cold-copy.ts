@@ -2,7 +2,7 @@ import { MemoryDisk } from './memory-node.js'
 import type { MemoryNodes } from './memory-nodes.js'
 
 /** Copies the disk of a stopped node. */
-export async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
+export async function copyDisk({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
   const copy = new MemoryDisk()
   for (const path of fs.paths) {
     const directory = path.slice(0, path.lastIndexOf('/'))
@@ -24,7 +24,7 @@ export async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
 /** Stops a node, copies its disk, and starts the node again. Returns the copy. */
 export async function coldCopy(nodes: MemoryNodes, name: string): Promise<MemoryDisk> {
   const disk = nodes.crash(name)
-  const copy = await copyOf(disk)
+  const copy = await copyDisk(disk)
   await nodes.start(name, disk)
   await nodes.settled()
   return copy

@@ -44,8 +44,8 @@ export class MemoryNode implements PeerLink {
   readonly problem = undefined
   known: ReadonlyMap<string, PeerAddress> = new Map()
   clusterId: string | undefined
-  readonly #greetings: ((greeting: PeerHandshake) => void)[] = []
-  readonly #connections: ((peer: PeerInfo) => void)[] = []
+  readonly #handshakeListeners: ((handshake: PeerHandshake) => void)[] = []
+  readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
 
   constructor(
     readonly name: string,
@@ -184,16 +184,16 @@ export class MemoryNode implements PeerLink {
     }))
   }
 
-  onHandshake(listener: (greeting: PeerHandshake) => void): void {
-    this.#greetings.push(listener)
+  onHandshake(listener: (handshake: PeerHandshake) => void): void {
+    this.#handshakeListeners.push(listener)
   }
 
   onConnection(listener: (peer: PeerInfo) => void): void {
-    this.#connections.push(listener)
+    this.#connectionListeners.push(listener)
   }
 
   /** Notifies the connection listeners. Called whenever a node connects or disconnects. */
-  tellConnections(): void {
-    for (const peer of this.peers()) for (const listener of this.#connections) listener(peer)
+  notifyConnectionListeners(): void {
+    for (const peer of this.peers()) for (const listener of this.#connectionListeners) listener(peer)
   }
 }

@@ -33,7 +33,7 @@ export class MemoryNodes {
   #ids = 0
 
   constructor(private readonly log?: Logger) {
-    this.network.filter = (from, to) => this.#mayTalk(from, to)
+    this.network.filter = (from, to) => this.#mayConnect(from, to)
   }
 
   async start(name: string, disk = new MemoryDisk(), continueAlone?: string): Promise<MemoryNode> {
@@ -98,12 +98,13 @@ export class MemoryNodes {
 
   areConnected(one: string, other: string): boolean {
     return (
-      [one, other].every(name => this.#nodes.has(name) && !this.#down.has(name)) && this.#mayTalk(one, other)
+      [one, other].every(name => this.#nodes.has(name) && !this.#down.has(name)) &&
+      this.#mayConnect(one, other)
     )
   }
 
   connectionsChanged(): void {
-    for (const [name, node] of this.#nodes) if (!this.#down.has(name)) node.tellConnections()
+    for (const [name, node] of this.#nodes) if (!this.#down.has(name)) node.notifyConnectionListeners()
   }
 
   fatal(name: string, error: unknown): void {
@@ -116,8 +117,8 @@ export class MemoryNodes {
 
   /** Whether every running admin node sees a leader for every context and no pending changes. */
   get isSettled(): boolean {
-    const told = this.#living().filter(({ administration }) => administration.isAdminNode)
-    return told.length > 0 && told.every(({ administration }) => isSettled(administration))
+    const adminNodes = this.#running().filter(({ administration }) => administration.isAdminNode)
+    return adminNodes.length > 0 && adminNodes.every(({ administration }) => isSettled(administration))
   }
 
   async settled(): Promise<void> {
@@ -128,7 +129,7 @@ export class MemoryNodes {
   async append(context = 'default'): Promise<number> {
     let token = -1
     await until(`an event in ${context} is acknowledged`, async () => {
-      const store = this.#living().find(node => isLeading(node, context))?.eventStore
+      const store = this.#running().find(node => isLeading(node, context))?.eventStore
       if (store === undefined) return false
       try {
         await store
@@ -149,19 +150,19 @@ export class MemoryNodes {
     for (const name of [...this.#nodes.keys()]) if (!this.#down.has(name)) this.crash(name)
   }
 
-  #living(): MemoryNode[] {
+  #running(): MemoryNode[] {
     return [...this.#nodes].filter(([name]) => !this.#down.has(name)).map(([, node]) => node)
   }
 
   /** As in PeerNetwork, nodes of different clusters do not connect. A node without a cluster may connect to any node. */
-  #mayTalk(one: string, other: string): boolean {
+  #mayConnect(one: string, other: string): boolean {
     const clusters = [one, other].map(name => this.node(name)?.clusterId)
     return clusters.includes(undefined) || clusters[0] === clusters[1]
   }
 }
 
 /** Creates an empty set of nodes, which are stopped when the test ends. */
-export function nodesOf(t: Test, log?: Logger): MemoryNodes {
+export function createNodes(t: Test, log?: Logger): MemoryNodes {
   const nodes = new MemoryNodes(log)
   // The nodes' timers do not keep the process alive, so this one has to.
   const alive = setInterval(() => {}, 1000)

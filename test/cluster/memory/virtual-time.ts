@@ -3,7 +3,7 @@ import { VirtualClock } from '../../simulation/world/virtual-clock.js'
 
 const EPOCH_MS = 1_800_000_000_000
 /** While the test waits for something else, virtual time advances by this much per the same interval of real time. */
-const PACE_MS = 5
+const STEP_MS = 5
 
 /**
  * Runs the simulator's clock in the background of a test. Time advances only after everything that is due has run, so a busy machine cannot
@@ -16,7 +16,7 @@ class VirtualTime implements Clock {
   #isRunning = false
 
   constructor() {
-    setInterval(() => this.#isRunning || this.#runUntil(this.#clock.now + PACE_MS), PACE_MS).unref()
+    setInterval(() => this.#isRunning || this.#runUntil(this.#clock.now + STEP_MS), STEP_MS).unref()
   }
 
   now(): number {

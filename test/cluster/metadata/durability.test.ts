@@ -2,13 +2,13 @@ import t from 'tap'
 import { Passwords } from '../../../src/access/index.js'
 import { ClusterAccess } from '../../../src/cluster/index.js'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
+import { createNodes, type MemoryNodes, until } from '../memory/memory-nodes.js'
 
 const NAMES = ['a', 'b', 'c']
 const applicationsOf = ({ cluster }: MemoryNode) => cluster.admin.metadata.access.applications.length
 
 t.test('a change that a node has applied survives a power loss on all nodes', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form(...NAMES)
   const access = new ClusterAccess(all[0]!.cluster, new Passwords())
   await access.saveApplication({ name: 'leaked', description: '', grants: [], metaData: {} })
@@ -19,7 +19,7 @@ t.test('a change that a node has applied survives a power loss on all nodes', as
 })
 
 t.test('a deleted context stays deleted after a power loss on all nodes', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const all = await nodes.form(...NAMES)
   await nodes.append()
   for (const node of all) await node.eventStore.checkpointer.stop()

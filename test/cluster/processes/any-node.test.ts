@@ -23,15 +23,15 @@ class NodeClient {
     this.#done = this.#run()
   }
 
-  get confirmed(): number {
+  get acknowledged(): number {
     return this.#next
   }
 
   /** Waits until `count` more events have been acknowledged. */
   async more(count: number): Promise<void> {
-    const wanted = this.#next + count
+    const target = this.#next + count
     const endMs = performance.now() + DEADLINE_MS
-    while (this.#next < wanted) {
+    while (this.#next < target) {
       if (performance.now() > endMs)
         throw new Error(`${this.node.name} stopped acknowledging appends: ${this.codes}`)
       await new Promise(resolve => setTimeout(resolve, 5))
@@ -94,7 +94,7 @@ t.test('clients of all nodes keep appending while the leader is stopped or kille
       const own = events.filter(event => event.aggregate === client.aggregate)
       t.same(
         own.map(({ sequence }) => sequence),
-        Array.from({ length: client.confirmed }, (_, i) => i),
+        Array.from({ length: client.acknowledged }, (_, i) => i),
         `${end}: each append that ${client.node.name} acknowledged is stored exactly once`
       )
     }

@@ -34,13 +34,13 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
 }
 const BAD_REQUEST = 144
 
-type Refusal = readonly [command: string, code: string, words: RegExp]
+type Refusal = readonly [command: string, code: string, expected: RegExp]
 
-async function refuses(t: Test, node: string, [command, code, words]: Refusal): Promise<void> {
+async function assertRejected(t: Test, node: string, [command, code, expected]: Refusal): Promise<void> {
   const before = await everything()
   const refused = await nodes.run(node, ...command.split(' '))
   t.match(refused, { exitCode: EXIT_CODES[code] ?? BAD_REQUEST, errors: code, output: '' }, command)
-  t.match(refused.errors, words, command)
+  t.match(refused.errors, expected, command)
   t.same(await everything(), before, `nothing has changed: ${command}`)
 }
 
@@ -48,7 +48,7 @@ async function refuses(t: Test, node: string, [command, code, words]: Refusal): 
  * Returns a function that sends a join request to node a. Its arguments override fields of the request, to imitate a faulty node or one of
  * another version.
  */
-async function strangerOf(t: Test, name: string) {
+async function createJoiner(t: Test, name: string) {
   const network = new PeerNetwork({
     node: name,
     incarnation: 1,
@@ -115,26 +115,26 @@ t.test('a node that cannot join gets a clear error, and the cluster does not cha
     ['second-b', join('localhost', a.internal), 'AXONIQ-2500', /needs a unique name/],
     ['other', join('localhost', a.internal), 'AXONIQ-2306', /never merged/]
   ]
-  for (const [node, ...refusal] of refusals) await refuses(t, node, refusal)
+  for (const [node, ...refusal] of refusals) await assertRejected(t, node, refusal)
   const both = await nodes.run('fresh', ...`${join('localhost', a.internal)} -c x --no-contexts`.split(' '))
   t.match(both, { exitCode: 1, errors: /no-contexts/ })
   t.same(await nodes.contexts('fresh'), [], 'the node is in no cluster')
-  for (const words of [
+  for (const expected of [
     /needs a unique name/,
     /other belongs to cluster/,
     /context nothing, which does not exist/
   ])
-    t.match(nodes.server('a').output, words, 'node a logs the nodes that it has rejected')
+    t.match(nodes.server('a').output, expected, 'node a logs the nodes that it has rejected')
 })
 
 t.test('a node of another version is rejected with the advice to install the same version', async t => {
-  const join = await strangerOf(t, 'newer')
+  const join = await createJoiner(t, 'newer')
   const refusal = { code: 'AXONIQ-2502', message: /version 99.*Install the same version/ }
   await t.rejects(join({ protocol: 99 }), refusal)
 })
 
 t.test('a node with an invalid address is rejected, and the cluster does not change', async t => {
-  const join = await strangerOf(t, 'odd')
+  const join = await createJoiner(t, 'odd')
   const before = await everything()
   for (const wrong of [{ internalPort: 70_000 }, { internalHost: 5 }])
     await t.rejects(
@@ -156,7 +156,7 @@ t.test('an invalid change is rejected and changes nothing', async t => {
     ['delete-context -c _admin', 'AXONIQ-2304', /_admin/],
     ['unregister-node -n nobody', 'AXONIQ-1301', /nobody/]
   ]
-  for (const refusal of refusals) await refuses(t, 'b', refusal)
+  for (const refusal of refusals) await assertRejected(t, 'b', refusal)
   const roles = ['PRIMARY', 'PASSIVE_BACKUP'].map(role => ({ node: 'a', role }))
   const before = await everything()
   const twice = await call(`${nodes.server('b').url}/v1/context`, 'POST', json({ context: 'x', roles }))
@@ -175,15 +175,15 @@ t.test('an invalid change is rejected and changes nothing', async t => {
     'add-node-to-context -c single -n a -r PASSIVE_BACKUP',
     'unregister-node -n a'
   ]
-  for (const command of lastOnes) await refuses(t, 'b', [command, 'AXONIQ-2310', /last PRIMARY/])
+  for (const command of lastOnes) await assertRejected(t, 'b', [command, 'AXONIQ-2310', /last PRIMARY/])
 })
 
 t.test('two concurrent init requests bootstrap a single cluster', async t => {
   const { url } = nodes.server('fresh')
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     ['one', 'two'].map(context => call(`${url}/v1/context/init?context=${context}`, 'POST', json({})))
   )
-  for (const { status } of answers) t.equal(status, 202)
+  for (const { status } of responses) t.equal(status, 202)
   await nodes.settled('fresh')
   const names = (await nodes.contexts('fresh')).map(({ context }) => context)
   t.match(names, ['_admin', /^(one|two)$/])

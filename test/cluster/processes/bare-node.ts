@@ -61,7 +61,7 @@ const others = Object.entries(options.peers).filter(([name]) => name !== options
 network.setMembers(new Map(others.map(([name, port]) => [name, { host: '127.0.0.1', port }])))
 await consensus.open(new Map())
 for (let group = 1; group <= options.groups; group++) {
-  await consensus.start(group, countingMachine(group), { index: 0, term: 0, membership: founders() })
+  await consensus.start(group, countingMachine(group), { index: 0, term: 0, membership: initialMembership() })
 }
 const port = new ProbePort({
   append: () => Promise.reject(new Error('this node has no event store')),
@@ -93,7 +93,7 @@ function countingMachine(group: number): StateMachine {
   }
 }
 
-function founders(): Membership {
+function initialMembership(): Membership {
   const members = names.map((node, i) => ({ id: i + 1, node, role: 'PRIMARY' as const, priority: 0 }))
   const voters = members.map(({ id }) => id)
   const conf = { voters, outgoing: [], learners: [], learnersNext: [], autoLeave: false }

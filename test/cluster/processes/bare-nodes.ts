@@ -103,8 +103,8 @@ function portOf(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     let output = ''
     const timer = setTimeout(() => reject(new Error(`the probe did not start: ${output}`)), DEADLINE_MS)
-    child.stdout!.on('data', (piece: Buffer) => {
-      output += piece
+    child.stdout!.on('data', (chunk: Buffer) => {
+      output += chunk
       const port = /Probe started on port: (\d+)/.exec(output)?.[1]
       if (port === undefined) return
       clearTimeout(timer)

@@ -14,17 +14,17 @@ t.test(
   'certificates and their CA are rotated under load without a failed request',
   { timeout: 300_000 },
   async t => {
-    const folder = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
+    const directory = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
     const nodes = new ClusterProcesses()
     t.teardown(async () => {
       await nodes.remove()
-      rmSync(folder, { recursive: true })
+      rmSync(directory, { recursive: true })
     })
     const [old, young] = ['old', 'young'].map(name => {
-      mkdirSync(join(folder, name))
-      return new TestAuthority(join(folder, name))
+      mkdirSync(join(directory, name))
+      return new TestAuthority(join(directory, name))
     }) as [TestAuthority, TestAuthority]
-    const inside = (file: string) => join(folder, file)
+    const inside = (file: string) => join(directory, file)
     const trust = (...authorities: readonly TestAuthority[]) =>
       writeFileSync(inside('trust.pem'), authorities.map(({ issued }) => issued.certificate).join(''))
     // Issue these in advance. Key generation blocks this process, and clients that miss pings in the meantime are disconnected.
@@ -102,19 +102,19 @@ t.test(
       return lines.length >= 2
     }
 
-    const goesOn = async () => {
+    const waitForProgress = async () => {
       const before = appended
       await until('the load makes progress', () => appended > before + 50)
     }
-    await goesOn()
+    await waitForProgress()
     trust(old, young)
     await until('all nodes trust both CAs on both ports', () => names.every(isServed))
     give(young)
     await until('the new certificates are served', async () => {
-      const answers = names.map(name => client(young, name).lastToken())
-      return (await Promise.all(answers)).every(token => token >= 0)
+      const responses = names.map(name => client(young, name).lastToken())
+      return (await Promise.all(responses)).every(token => token >= 0)
     })
-    await goesOn()
+    await waitForProgress()
     trust(young)
     await until('the old CA is no longer trusted', () =>
       client(old, 'node-3')
@@ -124,7 +124,7 @@ t.test(
           () => true
         )
     )
-    await goesOn()
+    await waitForProgress()
     isOver = true
     await Promise.all(loads)
     t.same(failures, [])

@@ -57,20 +57,20 @@ export class ContextHistories {
   }
 
   /** Throws unless these nodes have identical events that are consistent with every recorded response. Returns the number of events. */
-  async judge(nodes: readonly string[]): Promise<number> {
-    const copies = new Map<string, LoggedValue[][]>()
+  async check(nodes: readonly string[]): Promise<number> {
+    const replicas = new Map<string, LoggedValue[][]>()
     await this.cluster.each('is read from all nodes', async context => {
       const count = 1 + (await this.#on(nodes[0]!).in(context).lastToken(CALL_DEADLINE_MS))
       const logs = await Promise.all(
         nodes.map(node => this.#on(node).in(context).stream(0, count, CALL_DEADLINE_MS, true))
       )
-      copies.set(context, logs)
+      replicas.set(context, logs)
       return logs.every(log => log.length === count)
     })
     let events = 0
-    for (const [context, [log, ...others]] of copies) {
+    for (const [context, [log, ...others]] of replicas) {
       for (const other of others) assert.deepEqual(other, log, `the replicas of ${context} differ`)
-      this.#histories.get(context)!.judge(log!)
+      this.#histories.get(context)!.check(log!)
       events += log!.length
     }
     return events

@@ -45,19 +45,22 @@ t.test(
     const inodes = (directory: string) => NODES.map(name => statSync(at(name, directory, FIRST)).ino)
 
     const writer = clientOf('node-1')
-    const confirmed: string[] = []
+    const acknowledged: string[] = []
     let attempts = 0
     const write = async () => {
       const ids = Array.from({ length: 4 }, () => `order-${attempts++}`)
-      await Promise.allSettled(ids.map(id => writer.append(id, 0, 1, 4000).then(() => confirmed.push(id))))
+      await Promise.allSettled(ids.map(id => writer.append(id, 0, 1, 4000).then(() => acknowledged.push(id))))
       return isOver
     }
     const writing = until('the test ends', write, 600_000)
-    const moreEvents = (count = confirmed.length + 40) =>
-      until('more events are acknowledged', () => confirmed.length >= count)
+    const moreEvents = (count = acknowledged.length + 40) =>
+      until('more events are acknowledged', () => acknowledged.length >= count)
     await moreEvents()
     await eventually(() =>
-      writer.unary('/io.axoniq.axonserver.grpc.event.EventStore/AppendSnapshot', testEvent(confirmed[0]!, 0))
+      writer.unary(
+        '/io.axoniq.axonserver.grpc.event.EventStore/AppendSnapshot',
+        testEvent(acknowledged[0]!, 0)
+      )
     )
     for (const name of NODES) await eventually(() => clientOf(name).read(40))
     const files = await eventually(async () => inodes('orders'))
@@ -86,13 +89,13 @@ t.test(
     const stored = new Set(history.map(({ aggregate }) => aggregate))
     t.equal(stored.size, count, 'no event is stored twice')
     t.same(
-      confirmed.filter(id => !stored.has(id)),
+      acknowledged.filter(id => !stored.has(id)),
       [],
       'no acknowledged event is lost'
     )
     for (const client of NODES.map(clientOf)) {
       t.equal(JSON.stringify(await eventually(() => client.read(count))), JSON.stringify(history))
-      t.same(await eventually(() => client.snapshots(confirmed[0]!)), [0])
+      t.same(await eventually(() => client.snapshots(acknowledged[0]!)), [0])
     }
     t.same(inodes('orders.2'), files, 'each node still has its original files')
 

@@ -77,7 +77,7 @@ export class DoomedCluster {
   }
 
   /** Kills the doomed nodes one at a time, with appends in between. node-1 then has every acknowledged event, so none may be lost. */
-  async loseMajority(): Promise<void> {
+  async loseQuorum(): Promise<void> {
     await this.nodes.kill('node-3')
     await this.storesEvents()
     await this.nodes.kill('node-2')
@@ -106,7 +106,7 @@ export class DoomedCluster {
   }
 
   /** Waits until `default` has three primaries again, and checks the history against each node's events. */
-  async judge(): Promise<void> {
+  async check(): Promise<void> {
     await this.#complete('default')
     for (const node of this.#called) node.isOpen = true
     await this.storesEvents()
@@ -114,7 +114,7 @@ export class DoomedCluster {
     for (const name of NAMES) {
       const log = await this.#eventsOf(name)
       this.t.doesNotThrow(
-        () => this.#history.judge(log),
+        () => this.#history.check(log),
         `the ${log.length} events on ${name} match the history`
       )
     }

@@ -17,7 +17,7 @@ export interface NumberedAppend {
   readonly firstSequence: number
 }
 
-export interface AppendAnswer {
+export interface AppendResult {
   readonly outcome: Outcome
   /** The AXONIQ code or gRPC status of the failure, or an empty string on success. */
   readonly code: string
@@ -46,7 +46,7 @@ export class EventCalls {
     return this
   }
 
-  append({ values, aggregate, firstSequence }: NumberedAppend, deadlineMs: number): Promise<AppendAnswer> {
+  append({ values, aggregate, firstSequence }: NumberedAppend, deadlineMs: number): Promise<AppendResult> {
     return new Promise(resolve => {
       const call = this.#client.makeClientStreamRequest(
         `${SERVICE}/AppendEvent`,
@@ -54,7 +54,7 @@ export class EventCalls {
         bytes,
         this.#metadata,
         { deadline: Date.now() + deadlineMs },
-        error => resolve(error === null ? { outcome: { kind: 'ok' }, code: '' } : judge(error))
+        error => resolve(error === null ? { outcome: { kind: 'ok' }, code: '' } : classifyError(error))
       )
       call.on('error', () => {})
       for (const [i, value] of values.entries()) call.write(encodeEvent(value, aggregate, firstSequence + i))
@@ -75,8 +75,8 @@ export class EventCalls {
         Buffer.alloc(0),
         this.#metadata,
         options,
-        (error, answer) =>
-          error === null ? resolve(decodeMessage(TrackingToken, answer!).token) : reject(error)
+        (error, response) =>
+          error === null ? resolve(decodeMessage(TrackingToken, response!).token) : reject(error)
       )
     })
   }
@@ -117,7 +117,7 @@ export class EventCalls {
   }
 }
 
-function judge(error: ServiceError): AppendAnswer {
+function classifyError(error: ServiceError): AppendResult {
   const code = error.metadata?.get('AxonIQ-ErrorCode')[0]?.toString() ?? `gRPC ${error.code}`
   const expected = /expected (\d+)/.exec(error.details)?.[1]
   const outcome: Outcome = { kind: REFUSALS.has(code) ? 'fail' : 'unknown' }

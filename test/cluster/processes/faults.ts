@@ -83,8 +83,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   'hand the leadership over': async context => {
     const leader = await target(context)
-    const answer = await leader.probe.command<string>('transfer').catch((error: Error) => error.message)
-    return `${leader.name} to ${answer}`
+    const result = await leader.probe.command<string>('transfer').catch((error: Error) => error.message)
+    return `${leader.name} to ${result}`
   }
 }
 

@@ -1,5 +1,5 @@
 import type { SeededRandom } from '../../../src/storage/testing.js'
-import { type AppendAnswer, EventCalls } from './event-calls.js'
+import { type AppendResult, EventCalls } from './event-calls.js'
 import type { History } from './history.js'
 import type { RaftProcess } from './raft-process.js'
 
@@ -85,17 +85,17 @@ export class HistoryClients {
   async #appendOnce(
     node: Target,
     request: { values: number[]; aggregate: number; firstSequence: number }
-  ): Promise<AppendAnswer> {
+  ): Promise<AppendResult> {
     const { history } = this.options
     const calls = this.#callsOf(node)
     if (calls === undefined) return { outcome: { kind: 'fail' }, code: 'down' }
     const { values, aggregate, firstSequence } = request
     const invocation = history.invoke({ kind: 'append', values, aggregate, expected: firstSequence })
-    const answer = await calls.append(request, CALL_DEADLINE_MS)
-    history.end(invocation, answer.outcome)
-    if (answer.outcome.kind === 'ok') this.#acknowledged()
-    else this.#codes.set(answer.code, (this.#codes.get(answer.code) ?? 0) + 1)
-    return answer
+    const result = await calls.append(request, CALL_DEADLINE_MS)
+    history.end(invocation, result.outcome)
+    if (result.outcome.kind === 'ok') this.#acknowledged()
+    else this.#codes.set(result.code, (this.#codes.get(result.code) ?? 0) + 1)
+    return result
   }
 
   #acknowledged(): void {

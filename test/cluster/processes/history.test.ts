@@ -18,11 +18,11 @@ t.test('accepts a history that a correct store can produce', async t => {
   history.end(refused, { kind: 'fail' })
   const last = append(history, [5], 0)
   history.end(last, OK)
-  const without = history.judge(log([1, 0], [2, 0], [5, 0]))
+  const without = history.check(log([1, 0], [2, 0], [5, 0]))
   t.equal(without.logLength, 3, 'an append with an unknown outcome may be missing')
   history.streamed({ from: 1, values: [2, 3] })
-  const judged = history.judge(log([1, 0], [2, 0], [3, 1], [5, 0]))
-  t.match(judged.counts, { ok: 3, fail: 1, unknown: 1, reads: 1 })
+  const checked = history.check(log([1, 0], [2, 0], [3, 1], [5, 0]))
+  t.match(checked.counts, { ok: 3, fail: 1, unknown: 1, reads: 1 })
 })
 
 const illegal: [claim: string, rule: Invariant, make: (history: History) => LoggedValue[]][] = [
@@ -124,7 +124,7 @@ for (const [claim, rule, make] of illegal) {
   t.test(`detects ${claim}`, async t => {
     const history = new History()
     const final = make(history)
-    t.throws(() => history.judge(final), { message: new RegExp(`^${rule}: `) })
+    t.throws(() => history.check(final), { message: new RegExp(`^${rule}: `) })
   })
 }
 

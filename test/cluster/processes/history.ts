@@ -9,11 +9,11 @@ export type Outcome =
 
 export interface Invocation {
   readonly request: OperationRequest
-  readonly place: number
+  readonly position: number
 }
 
 /** Values that a stream delivered without a read barrier. The stream may lag, but must match a contiguous range of the log. */
-interface Piece {
+interface StreamedRange {
   readonly from: number
   readonly values: readonly number[]
 }
@@ -25,7 +25,7 @@ type Step =
 /** The requests and responses of all clients in this process, in real-time order. */
 export class History {
   readonly #steps: Step[] = []
-  readonly #pieces: Piece[] = []
+  readonly #streamedRanges: StreamedRange[] = []
   readonly counts = { ok: 0, fail: 0, unknown: 0 }
 
   get length(): number {
@@ -33,7 +33,7 @@ export class History {
   }
 
   invoke(request: OperationRequest): Invocation {
-    const invocation = { request, place: this.#steps.length }
+    const invocation = { request, position: this.#steps.length }
     this.#steps.push({ kind: 'invoked', invocation })
     return invocation
   }
@@ -43,45 +43,45 @@ export class History {
     this.#steps.push({ kind: 'ended', invocation, outcome })
   }
 
-  streamed(piece: Piece): void {
-    this.#pieces.push(piece)
+  streamed(range: StreamedRange): void {
+    this.#streamedRanges.push(range)
   }
 
   /**
    * Checks the history against the final log of the replicas, and throws at the first violation. The log provides the total order, so
    * checking takes constant time per operation.
    */
-  judge(log: readonly LoggedValue[]): HistoryChecker {
+  check(log: readonly LoggedValue[]): HistoryChecker {
     const checker = new HistoryChecker()
     checker.logged(log)
-    const places = new Map(log.map(({ value }, place) => [value, place]))
+    const positions = new Map(log.map(({ value }, position) => [value, position]))
     const known = knownLengths(this.#steps, log)
     const records = new Map<Invocation, OperationRecord>()
     this.#steps.forEach((step, at) => {
       if (step.kind === 'invoked') records.set(step.invocation, checker.invoke(step.invocation.request))
-      else checkEnd(step, { at, checker, places, known, record: records.get(step.invocation)! })
+      else checkEnd(step, { at, checker, positions, known, record: records.get(step.invocation)! })
     })
     checker.finish()
-    for (const piece of this.#pieces) checkPiece(piece, places)
+    for (const range of this.#streamedRanges) checkStreamedRange(range, positions)
     return checker
   }
 }
 
-interface Judging {
+interface CheckContext {
   readonly at: number
   readonly checker: HistoryChecker
-  readonly places: ReadonlyMap<number, number>
+  readonly positions: ReadonlyMap<number, number>
   /** The maximum possible length of the log at each step. */
   readonly known: readonly number[]
   readonly record: OperationRecord
 }
 
-function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, judging: Judging): void {
-  const { at, checker, places, known, record } = judging
+function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, context: CheckContext): void {
+  const { at, checker, positions, known, record } = context
   const { request } = invocation
   if (outcome.kind !== 'ok') checker.complete(record, outcome)
   else if (request.kind === 'append') {
-    const token = places.get(request.values[0]!)
+    const token = positions.get(request.values[0]!)
     demand(
       token !== undefined,
       'appended once',
@@ -101,26 +101,26 @@ function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, judging: Ju
 
 /** Returns the maximum possible length of the log at each step. The log cannot contain a value before its append was requested. */
 function knownLengths(steps: readonly Step[], log: readonly LoggedValue[]): number[] {
-  const askedAt = new Map<number, number>()
+  const requestedAt = new Map<number, number>()
   steps.forEach(({ kind, invocation: { request } }, at) => {
     if (kind === 'invoked' && request.kind === 'append')
-      for (const value of request.values) askedAt.set(value, at)
+      for (const value of request.values) requestedAt.set(value, at)
   })
   let length = 0
   return steps.map((_, at) => {
-    while (length < log.length && (askedAt.get(log[length]!.value) ?? Number.POSITIVE_INFINITY) <= at)
+    while (length < log.length && (requestedAt.get(log[length]!.value) ?? Number.POSITIVE_INFINITY) <= at)
       length++
     return length
   })
 }
 
-function checkPiece({ from, values }: Piece, places: ReadonlyMap<number, number>): void {
+function checkStreamedRange({ from, values }: StreamedRange, positions: ReadonlyMap<number, number>): void {
   values.forEach((value, i) => {
-    const place = places.get(value)
+    const position = positions.get(value)
     demand(
-      place === from + i,
+      position === from + i,
       'gapless scans',
-      () => `a stream from ${from} had value ${value} at token ${from + i}, but the log has it at ${place}`
+      () => `a stream from ${from} had value ${value} at token ${from + i}, but the log has it at ${position}`
     )
   })
 }

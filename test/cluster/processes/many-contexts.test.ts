@@ -37,7 +37,7 @@ t.test(
 
     await cluster.grow()
     await clients.stop()
-    const events = await clients.judge([...NODES, NEWCOMER])
+    const events = await clients.check([...NODES, NEWCOMER])
     t.ok(
       events >= 2 * NODES.length * CONTEXTS,
       `four nodes have the same ${events} events, consistent with all responses`

@@ -63,9 +63,9 @@ t.test('clients on three nodes lose no command during a rolling restart', async 
   const worker = join('worker', 0, ['order'])
   await worker.port()
   const callers = names.map((name, index) => new Caller(join(`caller-${name}`, index), name))
-  const places = new Set<number>()
-  for (const { application } of callers) places.add(await application.port())
-  t.ok(places.size > 1, 'clients are spread over the nodes')
+  const connectedPorts = new Set<number>()
+  for (const { application } of callers) connectedPorts.add(await application.port())
+  t.ok(connectedPorts.size > 1, 'clients are spread over the nodes')
   for (const name of names) {
     await new Promise(resolve => setTimeout(resolve, 1000))
     const before = callers.map(({ sent }) => sent)

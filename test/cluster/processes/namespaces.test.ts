@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Fault, FaultContext } from './faults.js'
 import { Namespaces } from './namespaces.js'
 import { RaftProcesses } from './raft-processes.js'
-import { torment } from './torment.js'
+import { runNemesis } from './run-nemesis.js'
 
 const NODES = 3
 const minutes = process.env.CI_FULL === '1' ? 10 : 1
@@ -11,7 +11,7 @@ const seed = Number(process.env.NEMESIS_SEED ?? Date.now() % 1_000_000)
 t.setTimeout((minutes + 5) * 60_000)
 t.test(
   'networks that exist concurrently have different addresses',
-  { skip: Namespaces.refusal() ?? false },
+  { skip: Namespaces.unavailableReason() ?? false },
   async t => {
     const [one, other] = [Namespaces.create(1), Namespaces.create(1)]
     t.teardown(() => [one, other].map(network => network.remove()))
@@ -20,17 +20,17 @@ t.test(
 )
 t.test(
   'three processes stay consistent while packets between their machines are dropped',
-  { skip: Namespaces.refusal() ?? false },
+  { skip: Namespaces.unavailableReason() ?? false },
   async t => {
     t.comment(`seed ${seed}; repeat with NEMESIS_SEED=${seed}`)
     const network = Namespaces.create(NODES)
     t.teardown(() => network.remove())
-    const places = network.names.map((_, i) => ({ host: network.address(i), prefix: network.prefix(i) }))
-    const processes = await RaftProcesses.start({ places })
+    const machines = network.names.map((_, i) => ({ host: network.address(i), prefix: network.prefix(i) }))
+    const processes = await RaftProcesses.start({ machines })
     t.teardown(() => processes.remove())
     const faults = cutsOf(network)
     const options = { minutes, seed, faults, log: (line: string) => t.comment(line) }
-    const report = await torment(processes, options).catch(error => {
+    const report = await runNemesis(processes, options).catch(error => {
       t.comment(processes.outputs())
       throw error
     })

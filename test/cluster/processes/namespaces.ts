@@ -20,7 +20,7 @@ export class Namespaces {
   }
 
   /** Returns the reason why this machine cannot create namespaces, or undefined if it can. */
-  static refusal(): string | undefined {
+  static unavailableReason(): string | undefined {
     const probe = `myprobe${process.pid}`
     const made = spawnSync('ip', ['netns', 'add', probe])
     if (made.error !== undefined) return 'this test requires the ip command (iproute2)'
@@ -55,9 +55,9 @@ export class Namespaces {
   /** Sets the host names that resolve in a namespace. Running processes see the update too, if they started after the first call. */
   setHosts(node: number, addresses: ReadonlyMap<string, string>): void {
     const lines = [['localhost', '127.0.0.1'], ...addresses].map(([name, address]) => `${address} ${name}\n`)
-    const folder = join(FILES, this.names[node]!)
-    mkdirSync(folder, { recursive: true })
-    writeFileSync(join(folder, 'hosts'), lines.join(''))
+    const directory = join(FILES, this.names[node]!)
+    mkdirSync(directory, { recursive: true })
+    writeFileSync(join(directory, 'hosts'), lines.join(''))
   }
 
   /** Drops all packets between two nodes, in both directions. Connections stay open until a node times out. */

@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { faults as links } from './faults.js'
 import { RaftProcesses } from './raft-processes.js'
 import { roleFaults } from './role-faults.js'
-import { torment } from './torment.js'
+import { runNemesis } from './run-nemesis.js'
 
 const { values } = parseArgs({
   options: {
@@ -28,7 +28,7 @@ if (unknown.length > 0) {
 console.log(`seed ${values.seed}`)
 const processes = await RaftProcesses.start({ proxies: true, others: true, secured: values.secured })
 try {
-  const report = await torment(processes, {
+  const report = await runNemesis(processes, {
     minutes: Number(values.minutes),
     seed: Number(values.seed),
     log: line => console.log(line),

@@ -49,11 +49,11 @@ t.test('the documented template forms a cluster, and the documented recovery.jso
     .example('yaml')
     .replace('node-1.example.com:8224', `localhost:${(await nodes.ports('node-1')).internal}`)
   const root = t.testdir(Object.fromEntries(NAMES.map(name => [name, { 'cluster-template.yml': template }])))
-  const exportWith = async (wanted: RegExp) => {
+  const exportWith = async (expected: RegExp) => {
     let text = ''
-    await until(`the export matches ${wanted}`, async () => {
+    await until(`the export matches ${expected}`, async () => {
       text = await (await fetch(`${nodes.server('node-3').url}/v1/cluster/download-template`)).text()
-      return wanted.test(text)
+      return expected.test(text)
     })
     await nodes.settled('node-3')
     return text

@@ -4,18 +4,18 @@ import {
   encodeFrame,
   FrameReader,
   FrameWriter,
-  ProbeAnswer,
   ProbeCall,
-  type ProbeFault
+  type ProbeErrorDetails,
+  ProbeResponse
 } from './probe-protocol.js'
 
-type Done = (error: Error | undefined, answer?: Buffer) => void
+type Done = (error: Error | undefined, response?: Buffer) => void
 
 /** The server rejected the call, or does not know its outcome. */
 export class ProbeError extends Error {
   override readonly name = 'ProbeError'
 
-  constructor(readonly fault: ProbeFault) {
+  constructor(readonly fault: ProbeErrorDetails) {
     super(`${fault.name}: ${fault.message}`)
   }
 }
@@ -32,10 +32,10 @@ export class ProbeClient {
   #lost = false
 
   private constructor(private readonly socket: Socket) {
-    const reader = new FrameReader(({ call, kind, body }) => this.#answered(call, kind, body))
+    const reader = new FrameReader(({ call, kind, body }) => this.#onResponse(call, kind, body))
     this.#writer = new FrameWriter(bytes => socket.write(bytes))
     socket.setNoDelay(true)
-    socket.on('data', (piece: Buffer) => reader.take(piece))
+    socket.on('data', (chunk: Buffer) => reader.take(chunk))
     socket.on('error', () => {})
     socket.once('close', () => this.#loseAll())
   }
@@ -63,23 +63,23 @@ export class ProbeClient {
 
   async command<T>(op: string, args: object = {}): Promise<T> {
     const body = Buffer.from(JSON.stringify({ op, ...args }))
-    const answer = await new Promise<Buffer>((resolve, reject) =>
+    const response = await new Promise<Buffer>((resolve, reject) =>
       this.call(ProbeCall.command, body, (error, reply) =>
         error === undefined ? resolve(reply!) : reject(error)
       )
     )
-    return (answer.length === 0 ? undefined : JSON.parse(answer.toString())) as T
+    return (response.length === 0 ? undefined : JSON.parse(response.toString())) as T
   }
 
   close(): void {
     this.socket.destroy()
   }
 
-  #answered(call: number, kind: number, body: Buffer): void {
+  #onResponse(call: number, kind: number, body: Buffer): void {
     const done = this.#waiting.get(call)
     this.#waiting.delete(call)
-    if (kind === ProbeAnswer.done) done?.(undefined, body)
-    else done?.(new ProbeError(JSON.parse(body.toString()) as ProbeFault))
+    if (kind === ProbeResponse.done) done?.(undefined, body)
+    else done?.(new ProbeError(JSON.parse(body.toString()) as ProbeErrorDetails))
   }
 
   #loseAll(): void {

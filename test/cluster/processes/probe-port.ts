@@ -7,9 +7,9 @@ import {
   type Frame,
   FrameReader,
   FrameWriter,
-  ProbeAnswer,
   ProbeCall,
-  type ProbeFault
+  type ProbeErrorDetails,
+  ProbeResponse
 } from './probe-protocol.js'
 
 export interface ProbeHandlers {
@@ -47,11 +47,11 @@ export class ProbePort {
     const writer = new FrameWriter(bytes => socket.write(bytes))
     const reader = new FrameReader(frame => {
       this.#handle(frame).then(
-        answer => writer.write(encodeFrame(frame.call, ProbeAnswer.done, answer)),
-        (error: unknown) => writer.write(encodeFrame(frame.call, ProbeAnswer.fault, encodeFault(error)))
+        response => writer.write(encodeFrame(frame.call, ProbeResponse.done, response)),
+        (error: unknown) => writer.write(encodeFrame(frame.call, ProbeResponse.fault, encodeError(error)))
       )
     })
-    socket.on('data', (piece: Buffer) => reader.take(piece))
+    socket.on('data', (chunk: Buffer) => reader.take(chunk))
     socket.on('error', () => {})
     socket.once('close', () => this.#sockets.delete(socket))
   }
@@ -65,19 +65,19 @@ export class ProbePort {
 
   async #command(body: Buffer): Promise<Buffer> {
     const { op, ...args } = JSON.parse(body.toString()) as { op: string; [name: string]: unknown }
-    const answer = await this.handlers.command(op, args)
-    return answer === undefined ? NOTHING : Buffer.from(JSON.stringify(answer))
+    const response = await this.handlers.command(op, args)
+    return response === undefined ? NOTHING : Buffer.from(JSON.stringify(response))
   }
 }
 
-function encodeFault(error: unknown): Buffer {
-  const fault: ProbeFault = {
+function encodeError(error: unknown): Buffer {
+  const details: ProbeErrorDetails = {
     name: error instanceof Error ? error.constructor.name : 'unknown',
     message: error instanceof Error ? error.message : String(error),
     ...(error instanceof ServerError ? { code: error.code } : {}),
     ...leaderOf(error)
   }
-  return Buffer.from(JSON.stringify(fault))
+  return Buffer.from(JSON.stringify(details))
 }
 
 function leaderOf(error: unknown): { leader?: string } {

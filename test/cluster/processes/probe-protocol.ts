@@ -11,14 +11,14 @@ export const ProbeCall = {
   propose: 2
 } as const
 
-export const ProbeAnswer = {
+export const ProbeResponse = {
   /** The body is JSON or empty. */
   done: 0,
   /** The body is the error as JSON. */
   fault: 1
 } as const
 
-export interface ProbeFault {
+export interface ProbeErrorDetails {
   readonly name: string
   /** The AXONIQ-nnnn code, if the error has one. */
   readonly code?: string
@@ -74,11 +74,11 @@ export class FrameReader {
 
   constructor(private readonly onFrame: (frame: Frame) => void) {}
 
-  take(piece: Buffer): void {
-    this.#rest.push(piece)
-    this.#restBytes += piece.length
+  take(chunk: Buffer): void {
+    this.#rest.push(chunk)
+    this.#restBytes += chunk.length
     if (this.#restBytes < this.#needed) return
-    const bytes = this.#rest.length === 1 ? piece : Buffer.concat(this.#rest)
+    const bytes = this.#rest.length === 1 ? chunk : Buffer.concat(this.#rest)
     const at = this.#cut(bytes)
     this.#rest = at < bytes.length ? [bytes.subarray(at)] : []
     this.#restBytes = bytes.length - at

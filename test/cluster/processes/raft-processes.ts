@@ -22,10 +22,10 @@ export interface RaftProcessesOptions {
   /** Whether to enable TLS on every port, and access control. */
   readonly secured?: boolean
   /** The address and command prefix of each node. */
-  readonly places?: readonly { readonly host: string; readonly prefix: readonly string[] }[]
+  readonly machines?: readonly { readonly host: string; readonly prefix: readonly string[] }[]
 }
 
-/** Three or five complete servers that are members of every replication group. They use the loopback address unless `places` is set. */
+/** Three or five complete servers that are members of every replication group. They use the loopback address unless `machines` is set. */
 export class RaftProcesses {
   readonly nodes: readonly RaftProcess[]
   readonly #links = new Map<string, TcpProxy>()
@@ -45,11 +45,11 @@ export class RaftProcesses {
     const links = options.proxies === true ? await linkAll(names, ports) : new Map<string, TcpProxy>()
     const security = options.secured === true ? new Security() : undefined
     const nodes = names.map((name, i) => {
-      const { host = '127.0.0.1', prefix = [] } = options.places?.[i] ?? {}
+      const { host = '127.0.0.1', prefix = [] } = options.machines?.[i] ?? {}
       const proxies = names
         .filter(peer => peer !== name && links.size > 0)
         .map(peer => `${peer}=127.0.0.1:${links.get(`${name}-${peer}`)!.port}`)
-      const first = options.places?.[0]?.host ?? '127.0.0.1'
+      const first = options.machines?.[0]?.host ?? '127.0.0.1'
       const properties = {
         'axoniq.axonserver.name': name,
         'axoniq.axonserver.hostname': host,
@@ -172,7 +172,7 @@ async function linkAll(names: readonly string[], ports: readonly number[]): Prom
     for (const [i, to] of names.entries()) {
       if (from === to) continue
       const proxy = await TcpProxy.listen()
-      proxy.leadTo(ports[i]!)
+      proxy.forwardTo(ports[i]!)
       links.set(`${from}-${to}`, proxy)
     }
   }

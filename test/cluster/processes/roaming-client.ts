@@ -69,7 +69,7 @@ export class RoamingClient {
     await this.#isHandling
   }
 
-  begin(): void {
+  start(): void {
     this.#worked = this.#work()
   }
 
@@ -91,8 +91,8 @@ export class RoamingClient {
       const asked = new BytesClient(this.servers[attempt % this.servers.length]!, this.context)
       try {
         const request = encodeMessage(ClientIdentification, identification)
-        const answer = await asked.unary(`${services}.control.PlatformService/GetPlatformServer`, request)
-        const { primary } = decodeMessage(PlatformInfo, answer)
+        const response = await asked.unary(`${services}.control.PlatformService/GetPlatformServer`, request)
+        const { primary } = decodeMessage(PlatformInfo, response)
         this.#open(primary!.nodeName, `${primary!.hostName}:${primary!.grpcPort}`, identification)
         return
       } catch {
@@ -140,7 +140,7 @@ export class RoamingClient {
       const { request } = decodeMessage(CommandProviderInbound, bytes)
       if (request?.$case === 'ack') request.value.instructionId === 'first' ? acked() : stream.end()
       if (request?.$case !== 'command') return
-      send({ $case: 'commandResponse', value: answerTo(request.value.messageIdentifier) })
+      send({ $case: 'commandResponse', value: responseTo(request.value.messageIdentifier) })
     })
     const echo = { ...this.#who(), messageId: '', command: 'echo', loadFactor: 100 }
     send({ $case: 'flowControl', value: { clientId: this.id, permits: 1_000_000 } })
@@ -162,7 +162,7 @@ export class RoamingClient {
       if (request?.$case === 'ack') request.value.instructionId === 'first' ? acked() : stream.end()
       if (request?.$case !== 'query') return
       const requestId = request.value.messageIdentifier
-      send({ $case: 'queryResponse', value: answerTo(requestId) })
+      send({ $case: 'queryResponse', value: responseTo(requestId) })
       send({ $case: 'queryComplete', value: { messageId: randomUUID(), requestId } })
     })
     const ask = { ...this.#who(), messageId: '', query: 'ask', resultName: 'text' }
@@ -198,8 +198,8 @@ export class RoamingClient {
   async #query(calls: BytesClient): Promise<string> {
     const query = { ...empty, ...this.#head(), query: 'ask', responseType: undefined }
     const path = `${services}.query.QueryService/Query`
-    const answers: Buffer[] = await calls.serverStream(path, encodeMessage(QueryRequest, query)).toArray()
-    return answers.length === 0 ? 'no response' : errorIn(QueryResponse, answers[0]!)
+    const responses: Buffer[] = await calls.serverStream(path, encodeMessage(QueryRequest, query)).toArray()
+    return responses.length === 0 ? 'no response' : errorIn(QueryResponse, responses[0]!)
   }
 
   async #append(calls: BytesClient): Promise<string> {
@@ -226,7 +226,7 @@ export class RoamingClient {
   }
 }
 
-function answerTo(requestIdentifier: string) {
+function responseTo(requestIdentifier: string) {
   return {
     ...empty,
     messageIdentifier: randomUUID(),
@@ -236,7 +236,7 @@ function answerTo(requestIdentifier: string) {
   }
 }
 
-function errorIn<T extends CommandResponse | QueryResponse>(codec: Codec<T>, answer: Buffer): string {
-  const { errorCode, errorMessage } = decodeMessage(codec, answer)
+function errorIn<T extends CommandResponse | QueryResponse>(codec: Codec<T>, response: Buffer): string {
+  const { errorCode, errorMessage } = decodeMessage(codec, response)
   return errorCode === '' ? '' : `${errorCode} ${errorMessage?.message}`
 }

@@ -30,7 +30,7 @@ t.test('50 clients in 5 contexts keep working during a rolling restart', { timeo
   )
   t.teardown(() => Promise.all(clients.map(client => client.stop())))
   await Promise.all(clients.map(client => client.connect()))
-  for (const client of clients) client.begin()
+  for (const client of clients) client.start()
 
   const allWork = () => {
     const before = clients.map(({ done }) => done)

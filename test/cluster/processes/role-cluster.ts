@@ -7,7 +7,7 @@ import { EventClient } from '../../support/event-client.js'
 const PRIMARIES = ['p1', 'p2', 'p3', 'p4']
 const OTHERS = ['b1', 'b2']
 /** The server waits at most 10 s for an append to commit, so this is long enough for any response. */
-const ANSWER_MS = 15_000
+const RESPONSE_TIMEOUT_MS = 15_000
 
 /** Space-separated node names by role: P for primary, A for active backup, B for passive backup, M for messaging-only. */
 export type Layout = Readonly<Partial<Record<'P' | 'A' | 'B' | 'M', string>>>
@@ -82,11 +82,11 @@ export class RoleCluster extends ClusterProcesses {
   async messages(node: string, context: string): Promise<string[]> {
     const client = this.client(node, context)
     const path = '/io.axoniq.axonserver.grpc'
-    const answers = [
+    const responses = [
       client.unary(`${path}.command.CommandService/Dispatch`, command()),
       client.unary(`${path}.query.QueryService/Query`, queryRequest())
     ]
-    return Promise.all(answers.map(answer => answer.then(String, String)))
+    return Promise.all(responses.map(response => response.then(String, String)))
   }
 
   async context(node: string, name: string): Promise<ListedContext> {
@@ -108,12 +108,12 @@ export class RoleCluster extends ClusterProcesses {
   }
 }
 
-async function codeOf(answer: Promise<unknown>): Promise<string> {
+async function codeOf(response: Promise<unknown>): Promise<string> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<string>(resolve => {
-    timer = setTimeout(resolve, ANSWER_MS, `no response within ${ANSWER_MS} ms`)
+    timer = setTimeout(resolve, RESPONSE_TIMEOUT_MS, `no response within ${RESPONSE_TIMEOUT_MS} ms`)
   })
-  const code = answer.then(
+  const code = response.then(
     () => '',
     (error: unknown) => /AXONIQ-\d+/.exec(String(error))?.[0] ?? String(error)
   )

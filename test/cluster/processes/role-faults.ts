@@ -7,8 +7,8 @@ import type { RaftProcesses } from './raft-processes.js'
 
 const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY']
 const CONTEXT = 'default'
-const ASK_MS = 20_000
-const ANSWER_MS = 5000
+const RETRY_TIMEOUT_MS = 20_000
+const RESPONSE_TIMEOUT_MS = 5000
 
 /** Membership changes to the nodes that are not always PRIMARY. The next fault does not wait for a change to complete. */
 export const roleFaults: Readonly<Record<string, Fault>> = {
@@ -18,15 +18,15 @@ export const roleFaults: Readonly<Record<string, Fault>> = {
   },
   'change a role and kill the node': async context => {
     const node = anyOf(context.processes.others, context.random)
-    const words = await changeRole(context.processes, node, anyOf(ROLES, context.random))
+    const description = await changeRole(context.processes, node, anyOf(ROLES, context.random))
     await new Promise(resolve => setTimeout(resolve, context.random.below(500)))
     await node.kill()
     await node.start()
-    return words
+    return description
   },
   'leave and join again': async ({ processes, random }) => {
     const node = anyOf(processes.others, random)
-    const left = await ask(processes.core, 'DELETE', `/v1/cluster/${node.name}`)
+    const left = await request(processes.core, 'DELETE', `/v1/cluster/${node.name}`)
     const joined = await join(processes, node)
     return `${node.name}: ${left}, ${joined}`
   }
@@ -51,28 +51,28 @@ export async function settled(processes: RaftProcesses, deadlineMs: number): Pro
 }
 
 async function changeRole({ core }: RaftProcesses, { name }: RaftProcess, role: string): Promise<string> {
-  return `${name} ${role}: ${await ask(core, 'POST', `/v1/context/${CONTEXT}/${name}?role=${role}`)}`
+  return `${name} ${role}: ${await request(core, 'POST', `/v1/context/${CONTEXT}/${name}?role=${role}`)}`
 }
 
 /** Registers a node, retrying until it has joined. Has no effect if the node is already a member. */
 async function join({ core }: RaftProcesses, node: RaftProcess): Promise<string> {
   const first = { internalHostName: core[0]!.host, internalGrpcPort: core[0]!.internalPort }
-  return ask([node], 'POST', '/v1/cluster', first)
+  return request([node], 'POST', '/v1/cluster', first)
 }
 
 /** Sends a request to the nodes in turn until one executes it. Returns `done`, or the last error on timeout. */
-async function ask(
+async function request(
   nodes: readonly RaftProcess[],
   method: 'POST' | 'DELETE',
   path: string,
   body?: object
 ): Promise<string> {
-  const endMs = performance.now() + ASK_MS
+  const endMs = performance.now() + RETRY_TIMEOUT_MS
   for (let i = 0; ; i++) {
     const node = nodes[i % nodes.length]!
-    const limits = { clock: systemClock, timeoutMs: ANSWER_MS }
+    const limits = { clock: systemClock, timeoutMs: RESPONSE_TIMEOUT_MS }
     const failure = await withTimeout(limits, () => node.admin.change(method, path, body)).then(
-      answer => (answer === TIMED_OUT ? 'timed out' : undefined),
+      result => (result === TIMED_OUT ? 'timed out' : undefined),
       (error: Error) => error.message
     )
     // An earlier attempt that got no response may have removed the node.

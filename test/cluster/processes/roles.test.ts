@@ -10,7 +10,7 @@ import { RoamingClient } from './roaming-client.js'
 import { RoleCluster } from './role-cluster.js'
 
 /** wait-for-leader-timeout is 2.5 s; the rest is slack for a busy machine. */
-const TOLD_MS = 5000
+const ERROR_TIMEOUT_MS = 5000
 const UNCONFIRMED = 'AXONIQ-10003'
 const NO_LEADER = 'AXONIQ-2100'
 
@@ -100,7 +100,7 @@ t.test('a leader needs a majority of the primaries, and backups never become lea
     'with two primaries down, even a group of four has no leader'
   )
   const refused = await nodes.run('p3', 'register-context', '-c', 'more')
-  t.ok(performance.now() - askedMs < 2 * TOLD_MS, 'callers get their errors promptly')
+  t.ok(performance.now() - askedMs < 2 * ERROR_TIMEOUT_MS, 'callers get their errors promptly')
   t.match(refused, { exitCode: 148, errors: /AXONIQ-2100.*(p1.*p2|p2.*p1)/ })
 
   await nodes.kill('p4')
@@ -110,8 +110,8 @@ t.test('a leader needs a majority of the primaries, and backups never become lea
   const copy = await nodes.client('b1', 'backed').read(events)
   t.equal(copy.length, events, 'a backup serves reads from its own replica')
   t.equal(await nodes.client('b1', 'backed').lastToken(), events - 1)
-  for (const answer of await nodes.messages('b1', 'backed'))
-    t.match(answer, /AXONIQ-1400.*Connect to p1 or p2 or p3/)
+  for (const response of await nodes.messages('b1', 'backed'))
+    t.match(response, /AXONIQ-1400.*Connect to p1 or p2 or p3/)
   t.match((await call(`${nodes.server('b1').url}/actuator/health`)).body, {
     components: { raft: {}, cluster: {} }
   })
@@ -129,7 +129,7 @@ t.test('a messaging-only node serves all calls across a leader failure, and stor
   const client = new RoamingClient(secret, 'routed', [nodes.server('b1').address], { place: 'far' })
   t.teardown(() => client.stop())
   await client.connect()
-  client.begin()
+  client.start()
   const worksOn = async () => {
     const before = client.done
     await until('commands, queries and appends succeed', () => client.done > before + 9)
@@ -195,9 +195,9 @@ t.test('a role changes in one step, and a member that still stores events keeps 
 })
 
 /** Returns the files under a directory that contain the text. */
-function filesWith(words: string, directory: string): string[] {
+function filesWith(text: string, directory: string): string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter(entry => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name))
-    .filter(path => readFileSync(path).includes(words))
+    .filter(path => readFileSync(path).includes(text))
 }

@@ -13,8 +13,8 @@ const ADMIN_TOKEN = 'the-token-of-the-operators'
 
 /** Node properties and caller credentials for a cluster with TLS on every port, mTLS between the nodes, and access control. */
 export class Security {
-  readonly #folder = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
-  readonly #authority = new TestAuthority(this.#folder)
+  readonly #directory = mkdtempSync(join(tmpdir(), 'myelin-certs-'))
+  readonly #authority = new TestAuthority(this.#directory)
   /** Shared by all nodes, because they run on the same host. */
   readonly properties: Readonly<Record<string, string>>
   readonly client: Credentials
@@ -42,6 +42,6 @@ export class Security {
   }
 
   remove(): void {
-    rmSync(this.#folder, { recursive: true, force: true })
+    rmSync(this.#directory, { recursive: true, force: true })
   }
 }

@@ -46,7 +46,7 @@ t.test(
     await cluster.settled('b')
     await shows('status', /^0 OK - /)
 
-    const told: string[] = []
+    const instructions: string[] = []
     for (const [server, clientId, segments] of [
       [a, 'idle', []],
       [b, 'busy', [0, 1]]
@@ -56,7 +56,7 @@ t.test(
       stream.call.on('data', () => {
         const { request, instructionId } = stream.received.at(-1)!
         if (!/Segment|Processor$/.test(request?.$case ?? '')) return
-        told.push(`${clientId} ${request?.$case}`)
+        instructions.push(`${clientId} ${request?.$case}`)
         stream.send({ $case: 'result', value: { instructionId, success: true, error: undefined } })
       })
       stream.send({
@@ -87,7 +87,7 @@ t.test(
     await shows('processors segments p', /\np +default +1 +1\/2 +busy +7 +12 +running\n/)
     t.match(await myelin('processors pause p -o json'), { code: 0, output: '"success":true' })
     t.match(await myelin('processors move p --segment 1 --to idle'), { code: 0, output: /moved/ })
-    t.same(told.splice(0).sort(), [
+    t.same(instructions.splice(0).sort(), [
       'busy pauseEventProcessor',
       'busy releaseSegment',
       'idle pauseEventProcessor'
@@ -95,7 +95,7 @@ t.test(
     for (const action of ['start', 'split', 'merge'])
       t.match(await myelin(`processors ${action} p`), { code: 0 }, action)
     t.same(
-      told
+      instructions
         .splice(0)
         .filter(line => !line.endsWith('releaseSegment'))
         .sort(),
@@ -112,7 +112,9 @@ t.test(
       'PUT'
     )
     t.match(setting, { status: 200 }, 'a node outside _admin accepts the strategy')
-    await until('the cluster moves a segment automatically', () => told.includes('busy releaseSegment'))
+    await until('the cluster moves a segment automatically', () =>
+      instructions.includes('busy releaseSegment')
+    )
     t.same((await call(`${a.url}/v1/components/web%2Fshop/processors/loadbalance/strategies`)).body, {
       'p@store': 'threadNumber'
     })

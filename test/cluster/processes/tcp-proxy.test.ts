@@ -6,7 +6,7 @@ import { CLEAR, TcpProxy } from './tcp-proxy.js'
 t.test('forwards bytes and end-of-stream in both directions', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
-  t.equal(await answer(socket, 'hello'), 'hello')
+  t.equal(await echo(socket, 'hello'), 'hello')
   t.equal(proxy.connections, 1)
   const ended = once(socket, 'end')
   socket.end()
@@ -18,14 +18,14 @@ t.test('each direction has its own delay', async t => {
   const socket = await dial()
   proxy.apply({ delayMs: 60, held: false }, { delayMs: 90, held: false })
   const startedMs = performance.now()
-  t.equal(await answer(socket, 'slow'), 'slow')
+  t.equal(await echo(socket, 'slow'), 'slow')
   t.ok(performance.now() - startedMs >= 148, 'both delays were applied')
 })
 
 t.test('held bytes arrive in order on the same connection once they are released', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
-  await answer(socket, 'open')
+  await echo(socket, 'open')
   proxy.apply({ delayMs: 0, held: true }, CLEAR)
   const got = collect(socket, 9)
   for (const word of ['one', 'two', 'six']) socket.write(word)
@@ -37,7 +37,7 @@ t.test('held bytes arrive in order on the same connection once they are released
 t.test('reset() breaks open connections, and refuse() breaks new ones', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
-  await answer(socket, 'open')
+  await echo(socket, 'open')
   const broken = once(socket, 'error')
   proxy.reset()
   t.match(await broken, [{ code: 'ECONNRESET' }])
@@ -46,18 +46,18 @@ t.test('reset() breaks open connections, and refuse() breaks new ones', async t 
   refused.on('error', () => {})
   await new Promise(resolve => refused.once('close', resolve))
   proxy.refuse(false)
-  t.equal(await answer(await dial(), 'again'), 'again')
+  t.equal(await echo(await dial(), 'again'), 'again')
 })
 
 t.test('holding a direction applies backpressure to the sender', async t => {
   const { proxy, dial } = await echoBehindProxy(t)
   const socket = await dial()
-  await answer(socket, 'open')
+  await echo(socket, 'open')
   proxy.apply({ delayMs: 0, held: true })
-  const piece = Buffer.alloc(1024 * 1024)
-  for (let i = 0; i < 64; i++) socket.write(piece)
+  const chunk = Buffer.alloc(1024 * 1024)
+  for (let i = 0; i < 64; i++) socket.write(chunk)
   await after(300)
-  t.ok(socket.bytesWritten - socket.writableLength < 64 * piece.length, 'less than 64 MiB was accepted')
+  t.ok(socket.bytesWritten - socket.writableLength < 64 * chunk.length, 'less than 64 MiB was accepted')
 })
 
 async function echoBehindProxy(t: Test) {
@@ -68,7 +68,7 @@ async function echoBehindProxy(t: Test) {
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   const proxy = await TcpProxy.listen()
-  proxy.leadTo((server.address() as AddressInfo).port)
+  proxy.forwardTo((server.address() as AddressInfo).port)
   const sockets: Socket[] = []
   t.teardown(async () => {
     for (const socket of sockets) socket.destroy()
@@ -85,7 +85,7 @@ async function echoBehindProxy(t: Test) {
   return { proxy, dial }
 }
 
-async function answer(socket: Socket, text: string): Promise<string> {
+async function echo(socket: Socket, text: string): Promise<string> {
   const got = collect(socket, text.length)
   socket.write(text)
   return got
@@ -94,8 +94,8 @@ async function answer(socket: Socket, text: string): Promise<string> {
 function collect(socket: Socket, length: number): Promise<string> {
   return new Promise(resolve => {
     let text = ''
-    const take = (piece: Buffer) => {
-      text += piece
+    const take = (chunk: Buffer) => {
+      text += chunk
       if (text.length < length) return
       socket.off('data', take)
       resolve(text)

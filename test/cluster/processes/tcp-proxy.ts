@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
 /** Maximum bytes in flight in one direction before the sender is paused. Simulates network buffers. */
-const UNDER_WAY_BYTES_MAX = 256 * 1024
+const IN_FLIGHT_BYTES_MAX = 256 * 1024
 
 /** The behaviour of one direction of a link. */
 export interface LinkRule {
@@ -42,7 +42,7 @@ export class TcpProxy {
   }
 
   /** Sets the port to which new connections are forwarded. */
-  leadTo(port: number): void {
+  forwardTo(port: number): void {
     this.#targetPort = port
   }
 
@@ -104,7 +104,7 @@ export class TcpProxy {
 /** Forwards one direction of one connection, in order. */
 class Pipe {
   #rule = CLEAR
-  #queue: { readonly piece: Buffer; readonly dueMs: number }[] = []
+  #queue: { readonly chunk: Buffer; readonly dueMs: number }[] = []
   #queuedBytes = 0
   #timer: NodeJS.Timeout | undefined
   #ended = false
@@ -114,7 +114,7 @@ class Pipe {
     private readonly sink: Socket,
     readonly isForward: boolean
   ) {
-    source.on('data', (piece: Buffer) => this.#take(piece))
+    source.on('data', (chunk: Buffer) => this.#take(chunk))
     source.on('end', () => {
       this.#ended = true
       this.#deliver()
@@ -131,10 +131,10 @@ class Pipe {
     this.#queue = []
   }
 
-  #take(piece: Buffer): void {
-    this.#queue.push({ piece, dueMs: performance.now() + this.#rule.delayMs })
-    this.#queuedBytes += piece.length
-    if (this.#queuedBytes > UNDER_WAY_BYTES_MAX) this.source.pause()
+  #take(chunk: Buffer): void {
+    this.#queue.push({ chunk, dueMs: performance.now() + this.#rule.delayMs })
+    this.#queuedBytes += chunk.length
+    if (this.#queuedBytes > IN_FLIGHT_BYTES_MAX) this.source.pause()
     this.#deliver()
   }
 
@@ -143,11 +143,11 @@ class Pipe {
     if (this.#rule.held) return
     const nowMs = performance.now()
     while (this.#queue[0] !== undefined && this.#queue[0].dueMs <= nowMs) {
-      const { piece } = this.#queue.shift()!
-      this.#queuedBytes -= piece.length
-      this.sink.write(piece)
+      const { chunk } = this.#queue.shift()!
+      this.#queuedBytes -= chunk.length
+      this.sink.write(chunk)
     }
-    if (this.#queuedBytes <= UNDER_WAY_BYTES_MAX) this.source.resume()
+    if (this.#queuedBytes <= IN_FLIGHT_BYTES_MAX) this.source.resume()
     const next = this.#queue[0]
     if (next !== undefined) this.#timer = setTimeout(() => this.#deliver(), Math.max(1, next.dueMs - nowMs))
     else if (this.#ended) this.sink.end()

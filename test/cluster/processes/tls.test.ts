@@ -50,32 +50,32 @@ t.test(
       '--key',
       certs('operator.key')
     ]
-    const ask = async (node: string, ...args: string[]) => {
+    const tryRun = async (node: string, ...args: string[]) => {
       const { http } = await nodes.ports(node)
       const token = readFileSync(join(nodes.server(node).directory, 'security', '.token'), 'utf8').trim()
       return runMyelin([...args, '-S', `https://localhost:${http}`, '-t', token])
     }
-    const order = async (node: string, ...args: string[]) => {
-      const { exitCode, errors, output } = await ask(node, ...args, ...identity)
+    const run = async (node: string, ...args: string[]) => {
+      const { exitCode, errors, output } = await tryRun(node, ...args, ...identity)
       t.same([exitCode, errors], [0, ''], args.join(' '))
       return output
     }
-    await order('node-1', 'init-cluster')
+    await run('node-1', 'init-cluster')
     const { internal } = await nodes.ports('node-1')
     for (const node of names.slice(1))
-      await order(node, 'register-node', '-h', 'localhost', '-p', String(internal))
+      await run(node, 'register-node', '-h', 'localhost', '-p', String(internal))
     await until('all nodes have all contexts', async () => {
-      const contexts = JSON.parse(await order('node-3', 'contexts', '-o', 'json')) as ListedContext[]
+      const contexts = JSON.parse(await run('node-3', 'contexts', '-o', 'json')) as ListedContext[]
       return contexts.every(({ roles, changePending }) => roles.length === 3 && !changePending)
     })
 
-    t.match(await ask('node-1', 'contexts'), {
+    t.match(await tryRun('node-1', 'contexts'), {
       exitCode: 1,
       errors: /specify the CA certificate with --cacert/
     })
-    t.match(await ask('node-1', 'contexts', '--cacert', certs('ca.pem')), { errors: /--cert and --key/ })
+    t.match(await tryRun('node-1', 'contexts', '--cacert', certs('ca.pem')), { errors: /--cert and --key/ })
 
-    await order('node-2', 'register-application', '-a', 'orders', '-r', 'USE_CONTEXT@default')
+    await run('node-2', 'register-application', '-a', 'orders', '-r', 'USE_CONTEXT@default')
     const [ca, key, chain] = ['ca.pem', 'orders.key', 'orders.pem'].map(name => readFileSync(certs(name)))
     const client = new EventClient(
       nodes.server('node-2').address,
@@ -91,14 +91,14 @@ t.test(
       'the certificate identifies the application, so no token is needed'
     )
     const unnamed = ['operator.key', 'operator.pem'].map(name => readFileSync(certs(name)))
-    const stranger = new EventClient(
+    const unregistered = new EventClient(
       nodes.server('node-2').address,
       'default',
       undefined,
       credentials.createSsl(ca!, unnamed[0]!, unnamed[1]!)
     )
-    t.teardown(() => stranger.close())
-    await t.rejects(stranger.append('order-2', 0, 1), /AXONIQ-1000/)
+    t.teardown(() => unregistered.close())
+    await t.rejects(unregistered.append('order-2', 0, 1), /AXONIQ-1000/)
     const anonymous = new EventClient(
       nodes.server('node-2').address,
       'default',
@@ -118,7 +118,7 @@ t.test(
       const options = { ca, key, cert: chain, rejectUnauthorized: true }
       request(`https://localhost:${http}/actuator/health`, options, response => {
         let text = ''
-        response.on('data', part => (text += part)).on('end', () => resolve(text))
+        response.on('data', chunk => (text += chunk)).on('end', () => resolve(text))
       })
         .on('error', reject)
         .end()

@@ -28,7 +28,7 @@ async function placeholders(tiered: TieredNodes, before: readonly string[], name
 }
 
 /** Asserts that the context accepts appends, has no gap in its aggregate, and is intact, including after a restart. */
-async function goesOn(t: Test, tiered: TieredNodes): Promise<void> {
+async function assertWorking(t: Test, tiered: TieredNodes): Promise<void> {
   await untilHealed(tiered, 'a')
   await tiered.fill(COUNT + 1)
   t.same(await tiered.read('a'), range(0, COUNT + 1))
@@ -59,7 +59,7 @@ t.test(
     await t.rejects(repair().repair(CONTEXT, '/tuesday'), /found no event files/)
     await repair().repair(CONTEXT, '/monday')
     t.ok(fs.contentOf(fileOf(10)).equals(fs.contentOf(backup)))
-    await goesOn(t, tiered)
+    await assertWorking(t, tiered)
   }
 )
 
@@ -83,7 +83,7 @@ t.test('placeholders replace lost events, lost headers and a lost file', async t
   t.same(await placeholders(tiered, before), [2, 5, 6, ...range(20, 30), 32])
   const [placeholder] = (await tiered.store('a').state.segments.cursor(21).next(1, 1e6)).events
   t.match(scanEvent(placeholder!), { aggregateIdentifier: 'long', sequenceNumber: 21, isDomainEvent: true })
-  await goesOn(t, tiered)
+  await assertWorking(t, tiered)
 })
 
 t.test('a context that is closed because of corruption loses only the corrupt events', async t => {
@@ -102,7 +102,7 @@ t.test('a context that is closed because of corruption loses only the corrupt ev
   t.equal(fs.contentOf(fileOf(30)).length, length, 'the file is not truncated')
   await repair().acceptLoss(CONTEXT)
   t.same(await placeholders(tiered, before), [30, 32, 33])
-  await goesOn(t, tiered)
+  await assertWorking(t, tiered)
 })
 
 t.test('accepting the loss of a transformed segment does not bring back erased content', async t => {
@@ -120,7 +120,7 @@ t.test('accepting the loss of a transformed segment does not bring back erased c
   t.equal(repair().status.corrupt.length, 2)
   await repair().acceptLoss(CONTEXT, '/old')
   t.same(await placeholders(tiered, before), [...range(0, 10), 15])
-  await goesOn(t, tiered)
+  await assertWorking(t, tiered)
 })
 
 t.test('a lost event of a DCB context loses its tags', async t => {
@@ -154,7 +154,7 @@ t.test('one command accepts a loss on all members and leaves their files identic
       .contentOf(fileOf(10))
       .equals(diskOf('b').contentOf(fileOf(10)))
   )
-  await goesOn(t, tiered)
+  await assertWorking(t, tiered)
 })
 
 t.test('the only replica is repaired from the quarantine of a former member', async t => {

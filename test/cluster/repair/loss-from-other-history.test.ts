@@ -17,7 +17,7 @@ async function fillOther(tiered: TieredNodes, count: number): Promise<void> {
 }
 
 /** Destroys the headers of these records. */
-function behead(fs: MemoryDisk['fs'], ...tokens: number[]): void {
+function zeroHeaders(fs: MemoryDisk['fs'], ...tokens: number[]): void {
   for (const { path, position } of tokens.map(token => recordOf(fs, token))) fs.zero(path, position, 48)
 }
 
@@ -34,7 +34,7 @@ for (const forkedEvents of [7, 14])
     nodes.crash('a')
     await nodes.start('a', copy)
     await tiered.fill(25)
-    await whileDown(tiered, ['a'], fs => behead(fs, 6, 7))
+    await whileDown(tiered, ['a'], fs => zeroHeaders(fs, 6, 7))
     const b = await nodes.start('b', forked)
     await until('b has stopped', () => b.consensus.status(group)?.fork !== undefined)
     t.same(await scrub(tiered, 'a'), ['6-7'])
@@ -50,12 +50,12 @@ for (const forkedEvents of [7, 14])
 t.test('a directory from another context is rejected, even if it has also lost a record header', async t => {
   const other = await TieredNodes.form(t, { a: 'PRIMARY' })
   await fillOther(other, 15)
-  await whileDown(other, ['a'], fs => behead(fs, 5))
+  await whileDown(other, ['a'], fs => zeroHeaders(fs, 5))
   const foreign = other.nodes.node('a').disk.fs.contentOf(fileOf(0))
 
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(15)
-  await whileDown(tiered, ['a'], fs => behead(fs, 3, 4, 5))
+  await whileDown(tiered, ['a'], fs => zeroHeaders(fs, 3, 4, 5))
   const { cluster, disk } = tiered.nodes.node('a')
   await write(disk.fs, fileOf(0).replace(`/events/${CONTEXT}/`, '/monday/'), foreign)
   t.same(await scrub(tiered, 'a'), ['3-5'])

@@ -2,14 +2,14 @@ import t from 'tap'
 import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { checkpointed, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, createNodes, until } from '../memory/memory-nodes.js'
 
 const findingsOf = ({ administration }: MemoryNode) => administration.health().findings
 
 t.test(
   'a context that cannot be preserved is reported, and blocks neither other contexts nor the journal',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, b] = (await nodes.form('a', 'b')) as [MemoryNode, MemoryNode]
     await a.administration.createContext({ context: 'old' })
     await nodes.append('old')
@@ -40,7 +40,7 @@ t.test(
 )
 
 t.test('no data of a deleted context remains in the journal, even after a crash', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await a.administration.createContext({ context: 'tenant' })
   await nodes.append('tenant')
@@ -58,7 +58,7 @@ t.test('no data of a deleted context remains in the journal, even after a crash'
 })
 
 t.test('a context that was created on a full disk is preserved after a restart', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b] = (await nodes.form('a', 'b', 'c')) as [MemoryNode, MemoryNode]
   const { fs } = b.disk
   const full = new StorageFullError('the disk is full')

@@ -3,7 +3,7 @@ import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { StorageIoError } from '../../../src/storage/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { checkpointed, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, createNodes, type MemoryNodes, until } from '../memory/memory-nodes.js'
 import { virtualTime } from '../memory/virtual-time.js'
 
 const BAD = 'tenant'
@@ -60,9 +60,9 @@ class Tenant {
   async verify(): Promise<boolean> {
     const all = this.names.map(name => this.nodes.node(name))
     const count = this.acknowledged.length
-    const isWell = (node: MemoryNode) =>
+    const isHealthy = (node: MemoryNode) =>
       findingsOf(node).length === 0 && node.eventStore.knownHead(BAD) >= count
-    await until('the cluster is healthy', () => all.every(isWell))
+    await until('the cluster is healthy', () => all.every(isHealthy))
     for (const { eventStore } of all) {
       const cursor = eventStore.get(BAD).state.segments.cursor(0)
       for (const expected of this.acknowledged)
@@ -86,7 +86,7 @@ for (const failing of ['write', 'sync']) {
   t.test(
     `a failed ${failing} on a single node stops only that context, until the volume works again`,
     async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       const tenant = await Tenant.create(nodes, 'a')
       const a = nodes.node('a')
       const group = groupOf(a)
@@ -130,7 +130,7 @@ for (const failing of ['write', 'sync']) {
 
   for (const role of ['leader', 'follower']) {
     t.test(`after a failed ${failing} on the ${role}, the other two nodes keep working`, async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       const tenant = await Tenant.create(nodes, 'a', 'b', 'c')
       const all = ['a', 'b', 'c'].map(name => nodes.node(name))
       const victim = all.find(node => (node === tenant.leader) === (role === 'leader'))!
@@ -157,7 +157,7 @@ for (const failing of ['write', 'sync']) {
 
   for (const names of [['a'], ['a', 'b', 'c']]) {
     t.test(`a power loss after a failed ${failing} on all of ${names} loses nothing`, async t => {
-      const nodes = nodesOf(t)
+      const nodes = createNodes(t)
       const tenant = await Tenant.create(nodes, ...names)
       const all = names.map(name => nodes.node(name))
       for (const node of all) breakVolume(node, failing)
@@ -174,7 +174,7 @@ for (const failing of ['write', 'sync']) {
 }
 
 t.test('a failed fsync is never retried; the events are rewritten instead', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const tenant = await Tenant.create(nodes, 'a')
   const { disk } = nodes.node('a')
   disk.fs.injectFault((operation, path) => {
@@ -191,7 +191,7 @@ t.test('a failed fsync is never retried; the events are rewritten instead', asyn
 t.test(
   'a replica stays closed while its event files fail, even if a probe of the volume succeeds',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const tenant = await Tenant.create(nodes, 'a')
     const a = nodes.node('a')
     breakVolume(a, 'sync', /\.events$/)
@@ -206,7 +206,7 @@ t.test(
 )
 
 t.test('a node starts with a volume that still fails, and serves its other contexts', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const tenant = await Tenant.create(nodes, 'a')
   const old = nodes.node('a')
   nodes.crash('a')
@@ -223,7 +223,7 @@ for (const [failing, files] of [
   ['rename', /incoming-/]
 ] as const) {
   t.test(`a failed ${failing} during a state transfer stops only that replica`, async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const tenant = await Tenant.create(nodes, 'a', 'b', 'c')
     const old = ['a', 'b', 'c'].map(name => nodes.node(name)).find(node => node !== tenant.leader)!
     nodes.crash(old.name)
@@ -241,7 +241,7 @@ for (const [failing, files] of [
 }
 
 t.test('a replica whose files are lost can be replaced by removing and re-adding its node', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const tenant = await Tenant.create(nodes, 'a', 'b', 'c')
   const [a, c] = [nodes.node('a'), nodes.node('c')]
   breakVolume(c, 'write')
@@ -258,7 +258,7 @@ t.test('a replica whose files are lost can be replaced by removing and re-adding
 })
 
 t.test('a failed context can be deleted', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const tenant = await Tenant.create(nodes, 'a')
   const a = nodes.node('a')
   breakVolume(a, 'write')
@@ -270,7 +270,7 @@ t.test('a failed context can be deleted', async t => {
 })
 
 t.test('a failed context is preserved without trusting the data from its failed fsync', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const tenant = await Tenant.create(nodes, 'a')
   const a = nodes.node('a')
   breakVolume(a, 'sync')
@@ -284,7 +284,7 @@ t.test('a failed context is preserved without trusting the data from its failed 
 })
 
 t.test('an I/O error in the journal is still fatal to the process', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   a.disk.fs.injectFault((_, path) => (path.startsWith('/log/') ? new StorageIoError('EIO') : undefined))
   await t.rejects(
@@ -299,7 +299,7 @@ t.test('an I/O error in the journal is still fatal to the process', async t => {
 t.test(
   'the status names the cause for every context on a failing volume, however many there are',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a] = (await nodes.form('a')) as [MemoryNode]
     const names = Array.from({ length: 22 }, (_, n) => `${BAD}-${n}`).sort()
     for (const context of names) await a.administration.createContext({ context })

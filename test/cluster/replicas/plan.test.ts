@@ -5,7 +5,7 @@ import {
   planReplica
 } from '../../../src/cluster/replicas/plan.js'
 
-const WANTED: DesiredReplica = {
+const DESIRED: DesiredReplica = {
   context: 'live',
   node: 'member',
   member: 5,
@@ -24,7 +24,7 @@ const OPEN: LocalReplicaFacts = {
   isOnlyReplica: false,
   isRemovedByGroup: false
 }
-const UNWANTED = { member: undefined }
+const UNDESIRED = { member: undefined }
 const DELETED = { context: 'deleted', member: undefined } as const
 
 type Case = [
@@ -44,24 +44,24 @@ const CASES: Case[] = [
   ['a failed replica that is closed', {}, { state: 'closed', hasFailed: true }, 'open'],
   [
     'a failed replica whose vote may be needed',
-    { ...UNWANTED, isSettled: false },
+    { ...UNDESIRED, isSettled: false },
     { state: 'closed', hasFailed: true },
     'open'
   ],
   [
     'a failed replica that its group has removed',
-    UNWANTED,
+    UNDESIRED,
     { state: 'closed', hasFailed: true },
     'quarantine removed'
   ],
-  ['a replica on disk that is being removed', UNWANTED, { state: 'closed' }, 'open'],
+  ['a replica on disk that is being removed', UNDESIRED, { state: 'closed' }, 'open'],
   [
     'a replica of a context that the metadata does not have yet',
     { context: 'unknown', member: undefined },
     { state: 'closed' },
     'keep'
   ],
-  ['a member that the metadata does not have yet', UNWANTED, { isMemberKnown: false }, 'keep'],
+  ['a member that the metadata does not have yet', UNDESIRED, { isMemberKnown: false }, 'keep'],
   ['a replica without a known id', {}, { member: undefined }, 'keep'],
   ['a deleted context', DELETED, {}, 'erase'],
   ['files of a deleted context on a volume that was mounted late', DELETED, { state: 'files' }, 'erase'],
@@ -85,24 +85,24 @@ const CASES: Case[] = [
     { fenced: 'committed' },
     'quarantine superseded'
   ],
-  ['a removed member', UNWANTED, {}, 'quarantine removed'],
-  ['a removed member whose store must be preserved', { ...UNWANTED, isPreserved: true }, {}, 'preserve'],
-  ['a member that the group may still have', { ...UNWANTED, isSettled: false }, {}, 'inquire'],
+  ['a removed member', UNDESIRED, {}, 'quarantine removed'],
+  ['a removed member whose store must be preserved', { ...UNDESIRED, isPreserved: true }, {}, 'preserve'],
+  ['a member that the group may still have', { ...UNDESIRED, isSettled: false }, {}, 'inquire'],
   [
     'a member that the group reports as removed',
-    { ...UNWANTED, isSettled: false },
+    { ...UNDESIRED, isSettled: false },
     { isRemovedByGroup: true },
     'quarantine removed'
   ],
   ['a member that was removed and added again', { member: 9 }, {}, 'quarantine removed'],
-  ['the only replica', { ...UNWANTED, hasOtherReplicas: false }, {}, 'keep'],
-  ['an interrupted removal', UNWANTED, { state: 'removing' }, 'quarantine removed'],
+  ['the only replica', { ...UNDESIRED, hasOtherReplicas: false }, {}, 'keep'],
+  ['an interrupted removal', UNDESIRED, { state: 'removing' }, 'quarantine removed'],
   ['an interrupted removal that outdated metadata does not know of', {}, { state: 'removing' }, 'keep'],
   ['a replica of an unregistered node', { node: 'removed' }, { state: 'closed' }, 'quarantine unregistered'],
-  ['files without a state that are not desired', UNWANTED, { state: 'files' }, 'quarantine unclaimed'],
+  ['files without a state that are not desired', UNDESIRED, { state: 'files' }, 'quarantine unclaimed'],
   ['files without a state that are desired', {}, { state: 'files' }, 'create'],
-  ['a replica that peers report as superseded', UNWANTED, { state: 'closed', fenced: 'reported' }, 'keep'],
-  ['a superseded replica', UNWANTED, { state: 'closed', fenced: 'committed' }, 'quarantine superseded'],
+  ['a replica that peers report as superseded', UNDESIRED, { state: 'closed', fenced: 'reported' }, 'keep'],
+  ['a superseded replica', UNDESIRED, { state: 'closed', fenced: 'committed' }, 'quarantine superseded'],
   [
     'an orphan while the node waits for its new id',
     { node: 'unknown', member: undefined },
@@ -129,7 +129,7 @@ const CASES: Case[] = [
   ],
   [
     'an undesired orphan of an unsettled group',
-    { ...UNWANTED, isSettled: false },
+    { ...UNDESIRED, isSettled: false },
     { state: 'orphaned', isRemovedByGroup: true },
     'keep'
   ]
@@ -137,7 +137,7 @@ const CASES: Case[] = [
 
 t.test('plans the expected action for each situation', async t => {
   for (const [name, desired, local, expected] of CASES) {
-    const action = planReplica({ ...WANTED, ...desired }, local && { ...OPEN, ...local })
+    const action = planReplica({ ...DESIRED, ...desired }, local && { ...OPEN, ...local })
     t.equal(Object.values(action).join(' '), expected, name)
   }
 })

@@ -20,7 +20,7 @@ t.test(
     const { disk } = tiered.nodes.node('c')
     tiered.nodes.crash('b')
     await tiered.admin.removeMember(CONTEXT, 'c')
-    await untilKept(tiered, 'c', /too few members.*b: /)
+    await untilRetained(tiered, 'c', /too few members.*b: /)
     t.match(await listOn(tiered, 'c'), [
       { context: CONTEXT, reason: 'removed', firstToken: 0, lastToken: 24 }
     ])
@@ -40,7 +40,7 @@ t.test('the last intact copy is kept, and can be restored with its snapshots', a
   )
   corrupt(tiered.nodes.node('b').disk)
   await tiered.admin.removeMember(CONTEXT, 'a')
-  const { id } = await untilKept(tiered, 'a', /too few members have tokens 0 to \d+ intact/)
+  const { id } = await untilRetained(tiered, 'a', /too few members have tokens 0 to \d+ intact/)
 
   await t.rejects(a.cluster.quarantine.restore(id, CONTEXT), { code: 'AXONIQ-1304' })
   await t.rejects(a.cluster.quarantine.restore('../orders', 'again'), { code: 'AXONIQ-1302' })
@@ -70,7 +70,7 @@ t.test('on a full disk, the event files are quarantined without their state and 
   )
   corrupt(tiered.nodes.node('b').disk)
   await tiered.admin.removeMember(CONTEXT, 'a')
-  const { id } = await untilKept(tiered, 'a', /too few/)
+  const { id } = await untilRetained(tiered, 'a', /too few/)
   a.disk.fs.injectFault(undefined)
   t.match(await a.cluster.quarantine.restore(id, 'again'), { events: 25, hasState: false })
   await tiered.admin.createContext({ context: 'again' })
@@ -83,7 +83,7 @@ t.test('deleting the context erases its quarantine entries, even on an unregiste
   corrupt(tiered.nodes.node('a').disk)
   await tiered.admin.removeMember(CONTEXT, 'b')
   await tiered.admin.removeNode('c')
-  for (const name of ['b', 'c']) await untilKept(tiered, name, /too few members/)
+  for (const name of ['b', 'c']) await untilRetained(tiered, name, /too few members/)
   await tiered.admin.deleteContext(CONTEXT)
   for (const name of ['a', 'b', 'c'])
     await until(`${name} has no events`, () => eventFiles(tiered.nodes.node(name).disk).length === 0)
@@ -96,7 +96,7 @@ t.test('deleting the context erases an entry that a failed removal left incomple
     operation === 'rename' && path.includes('/preserved/') ? new Error('EACCES') : undefined
   )
   await tiered.admin.removeMember(CONTEXT, 'b')
-  await untilKept(tiered, 'b', /still being moved/)
+  await untilRetained(tiered, 'b', /still being moved/)
   await tiered.admin.deleteContext(CONTEXT)
   await until('b has no files left', () => fs.paths.every(path => !path.startsWith('/events/')))
 })
@@ -105,7 +105,7 @@ t.test('an operator can purge an entry that no member attests', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   corrupt(tiered.nodes.node('a').disk)
   await tiered.admin.removeMember(CONTEXT, 'b')
-  const { id } = await untilKept(tiered, 'b', /too few members/)
+  const { id } = await untilRetained(tiered, 'b', /too few members/)
   await tiered.nodes.node('b').cluster.quarantine.purge(id)
   t.strictSame(eventFiles(tiered.nodes.node('b').disk), [])
 })
@@ -231,7 +231,7 @@ function corrupt({ fs }: MemoryDisk): void {
   fs.flipBit(FIRST_FILE, 3000, 0)
 }
 
-async function untilKept(tiered: TieredNodes, name: string, reason: RegExp) {
+async function untilRetained(tiered: TieredNodes, name: string, reason: RegExp) {
   const find = async () => (await listOn(tiered, name)).find(({ keptBecause }) => reason.test(keptBecause))
   await until(`${name} keeps an entry because of ${reason}`, async () => (await find()) !== undefined)
   return (await find())!

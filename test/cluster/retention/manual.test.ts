@@ -58,12 +58,12 @@ t.test(
       const calls = new EventCalls(nodes.server(name).address)
       return calls.stream(from, count, WAIT_MS, true).finally(() => calls.close())
     }
-    const backUp = async (folder: string) =>
-      t.match(await nodes.run('node-1', 'backup', 'create', `backups/${folder}`), { exitCode: 0 })
-    const restore = (folder: string, ...more: string[]) =>
+    const backUp = async (backup: string) =>
+      t.match(await nodes.run('node-1', 'backup', 'create', `backups/${backup}`), { exitCode: 0 })
+    const restore = (backup: string, ...more: string[]) =>
       runMyelin(
-        ['backup', 'restore', `../backups/${folder}`, '--axoniq.axonserver.event.storage=events', ...more],
-        join(root, folder)
+        ['backup', 'restore', `../backups/${backup}`, '--axoniq.axonserver.event.storage=events', ...more],
+        join(root, backup)
       )
 
     const history = new History()
@@ -116,7 +116,7 @@ t.test(
     const calls = new EventCalls(nodes.server('node-1').address)
     const count = (await eventually(() => calls.lastToken(WAIT_MS)).finally(() => calls.close())) + 1
     const log = await stream('node-2', count)
-    t.equal(history.judge(log).logLength, count, 'the history of all clients is correct')
+    t.equal(history.check(log).logLength, count, 'the history of all clients is correct')
     await until('a search finds an offloaded event', async () =>
       (await get('node-1', `/v1/search?query=${encodeURIComponent('token = 0')}`)).includes('"token":0')
     )

@@ -5,7 +5,7 @@ import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './tiered-nodes
 const ALL = range(0, 35)
 
 /** Forms a cluster in which node `a` has offloaded three segments of ten events to the SECONDARY `s`, which uses the given segment size. */
-async function dropped(t: Test, segmentBytes: number) {
+async function offloaded(t: Test, segmentBytes: number) {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
   tiered.nodes.segmentBytes.set('s', segmentBytes)
   await tiered.restart('s')
@@ -26,7 +26,7 @@ for (const segmentBytes of [40_000, 100_000, 1_000_000]) {
   t.test(
     `events are offloaded to and fetched back from a SECONDARY with segments of ${segmentBytes} bytes`,
     async t => {
-      const tiered = await dropped(t, segmentBytes)
+      const tiered = await offloaded(t, segmentBytes)
       await tiered.restart('a')
       t.same(await eventually(() => tiered.read('a')), ALL)
       await tiered.admin.removeMember(CONTEXT, 's')
@@ -39,7 +39,7 @@ for (const segmentBytes of [40_000, 100_000, 1_000_000]) {
 t.test(
   'a recreated context gets its old events from a SECONDARY with different segment boundaries',
   async t => {
-    const tiered = await dropped(t, 100_000)
+    const tiered = await offloaded(t, 100_000)
     await createAgain(tiered, { a: 'PRIMARY', s: 'SECONDARY' })
     await until('the change has taken effect', () => tiered.nodes.isSettled)
     await until(
@@ -51,7 +51,7 @@ t.test(
 )
 
 t.test('a recreated context gets its old events from the preserved store of a former member', async t => {
-  const tiered = await dropped(t, 100_000)
+  const tiered = await offloaded(t, 100_000)
   await createAgain(tiered, { a: 'PRIMARY' })
   await until('a has all events', () => tiered.has('a') && tiered.files('a') === 'EEEE')
   t.same(await eventually(() => tiered.read('a')), ALL)

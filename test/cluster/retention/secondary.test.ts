@@ -20,7 +20,7 @@ import {
 const ALL = range(0, 35)
 
 /** Forms a cluster in which node `a` has offloaded three segments to the SECONDARY `s`. */
-async function dropped(t: Test, others: Record<string, string> = {}, options = {}): Promise<TieredNodes> {
+async function offloaded(t: Test, others: Record<string, string> = {}, options = {}): Promise<TieredNodes> {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', ...others }, options)
   await tiered.fill(35)
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
@@ -29,7 +29,7 @@ async function dropped(t: Test, others: Record<string, string> = {}, options = {
 }
 
 t.test('old events are read from the SECONDARY, and reads wait while it restarts', async t => {
-  const tiered = await dropped(t)
+  const tiered = await offloaded(t)
   const { nodes } = tiered
   const disk = nodes.crash('s')
   await tiered.restart('a')
@@ -77,7 +77,7 @@ t.test('a segment is not offloaded while its copy on any SECONDARY is corrupt', 
 })
 
 t.test('events that are corrupt on one SECONDARY are read and fetched from the other', async t => {
-  const tiered = await dropped(t, { t: 'SECONDARY' })
+  const tiered = await offloaded(t, { t: 'SECONDARY' })
   tiered.nodes.node('s').disk.fs.flipBit('/events/orders/00000000000000000000.events', 30_000, 1)
   tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
   t.same(await tiered.read('a'), ALL)
@@ -112,7 +112,7 @@ t.test(
 )
 
 t.test('the last SECONDARY, if dead, is removed only after it has returned its events', async t => {
-  const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  const tiered = await offloaded(t, {}, { secondaryTimeoutMs: 0 })
   const disk = tiered.nodes.crash('s')
   await tiered.admin.removeNode('s')
   await tiered.untilProblem('a', /Events 20 to 29 .* were offloaded from this node.*s: it is not connected/)
@@ -127,7 +127,7 @@ t.test('the last SECONDARY, if dead, is removed only after it has returned its e
 t.test(
   'a SECONDARY that is removed and added again keeps its files while a primary has no space for them',
   async t => {
-    const tiered = await dropped(t)
+    const tiered = await offloaded(t)
     const { fs } = tiered.nodes.node('a').disk
     fs.freeBytes = async () => 50_000
     await tiered.admin.removeMember(CONTEXT, 's')
@@ -142,7 +142,7 @@ t.test(
 )
 
 t.test('a new primary gets stubs, and a new SECONDARY takes over from the old one', async t => {
-  const tiered = await dropped(t, { b: '', t: '' })
+  const tiered = await offloaded(t, { b: '', t: '' })
   const { nodes } = tiered
   const disk = nodes.crash('s')
   await tiered.restart('a')
@@ -160,7 +160,7 @@ t.test('a new primary gets stubs, and a new SECONDARY takes over from the old on
 })
 
 t.test('a SECONDARY that has lost its disk gets the old events from a backup node', async t => {
-  const tiered = await dropped(t, { p: 'PASSIVE_BACKUP' })
+  const tiered = await offloaded(t, { p: 'PASSIVE_BACKUP' })
   await tiered.untilFiles({ p: 'EEEE' })
   tiered.nodes.crash('s')
   await tiered.restart('a')
@@ -172,7 +172,7 @@ t.test('a SECONDARY that has lost its disk gets the old events from a backup nod
 })
 
 t.test('a primary and a SECONDARY can swap roles', async t => {
-  const tiered = await dropped(t)
+  const tiered = await offloaded(t)
   await tiered.admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
   await tiered.admin.setMember(CONTEXT, { node: 'a', role: 'SECONDARY' })
   await tiered.untilFiles({ a: 'EEEE', s: '---E' })
@@ -180,7 +180,7 @@ t.test('a primary and a SECONDARY can swap roles', async t => {
 })
 
 t.test('conditions see offloaded events, even on a leader that never stored them', async t => {
-  const tiered = await dropped(t, { b: '' }, { dcb: true })
+  const tiered = await offloaded(t, { b: '' }, { dcb: true })
   await until('the tags are indexed', () => !tiered.store('a').feature(dcbFeature).indexStats.isBusy)
   const disk = tiered.nodes.crash('s')
   await tiered.restart('a')
@@ -211,7 +211,7 @@ t.test('conditions see offloaded events, even on a leader that never stored them
 })
 
 t.test('the events of a lost SECONDARY can be abandoned', async t => {
-  const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  const tiered = await offloaded(t, {}, { secondaryTimeoutMs: 0 })
   await tiered.ageFullSegments()
   tiered.nodes.crash('s')
   await tiered.admin.removeNode('s')
@@ -229,7 +229,7 @@ t.test('the events of a lost SECONDARY can be abandoned', async t => {
 })
 
 t.test('the only SECONDARY keeps its events when it loses its journal', async t => {
-  const tiered = await dropped(t)
+  const tiered = await offloaded(t)
   await tiered.nodes.start('s', await withoutJournal(tiered.nodes, 's'))
   await tiered.fill(45)
   await tiered.untilFiles({ a: '----E', s: 'EEEEE' })
@@ -251,7 +251,7 @@ t.test(
 )
 
 t.test('a wiped SECONDARY reports its missing events, and accepts files from a backup', async t => {
-  const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  const tiered = await offloaded(t, {}, { secondaryTimeoutMs: 0 })
   const { fs: backup } = tiered.nodes.crash('s')
   await tiered.restart('a')
   await tiered.joinEmpty('s')
@@ -272,7 +272,7 @@ t.test('a wiped SECONDARY reports its missing events, and accepts files from a b
 })
 
 t.test('a persistent stream delivers offloaded events, and starts after deleted ones', async t => {
-  const tiered = await dropped(t)
+  const tiered = await offloaded(t)
   const store = tiered.store('a')
   const tokensOf = async (id: string) => {
     const client = connectTo(store, id)

@@ -5,7 +5,7 @@ import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import { scanEvent } from '../../../src/wire/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, createNodes, join, type MemoryNodes, until } from '../memory/memory-nodes.js'
 
 export const CONTEXT = 'orders'
 export const AT_ONCE = { [RETENTION_TIME]: '1ms' }
@@ -37,7 +37,7 @@ export class TieredNodes {
     const lines: LogLine[] = []
     const keep = (...line: unknown[]) => void lines.push(line as unknown as LogLine)
     const log: Logger = { ...silentLogger, info: keep, warn: keep, child: () => log }
-    const nodes = nodesOf(t, log)
+    const nodes = createNodes(t, log)
     nodes.secondaryTimeoutMs = secondaryTimeoutMs
     // With this size a tag table covers four events, so some tables span a segment boundary.
     if (dcb) nodes.extentBytes = 20_000
@@ -155,8 +155,8 @@ export class TieredNodes {
     return paths.map(path => (fs.contentOf(path).indexOf('dropped') === 0 ? '-' : 'E')).join('')
   }
 
-  async untilFiles(wanted: Record<string, string>): Promise<void> {
-    for (const [name, files] of Object.entries(wanted))
+  async untilFiles(expected: Record<string, string>): Promise<void> {
+    for (const [name, files] of Object.entries(expected))
       await until(`${name} has the files ${files}`, () => this.files(name) === files).catch(
         (error: Error) => {
           const status = JSON.stringify(this.nodes.node(name).cluster.retention.status())

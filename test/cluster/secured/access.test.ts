@@ -62,11 +62,16 @@ t.test(
     await t.test(
       'other callers are denied with the operation and context in the error, and store nothing',
       async t => {
-        const refused = async (context: string, given: string | undefined, code: string, words: RegExp) => {
+        const refused = async (
+          context: string,
+          given: string | undefined,
+          code: string,
+          expected: RegExp
+        ) => {
           const client = new EventClient(nodes.server('node-1').address, context, given)
           await t.rejects(client.append('x', 0, 1), {
             code: GrpcStatus.PERMISSION_DENIED,
-            details: words,
+            details: expected,
             metadata: { internalRepr: new Map([['axoniq-errorcode', [code]]]) }
           })
           client.close()
@@ -141,7 +146,7 @@ t.test(
             )
             return exitCode === 0
           })
-        const answers = (method: string, path: string, status: number) =>
+        const untilStatus = (method: string, path: string, status: number) =>
           until(`${method} ${path} returns ${status}`, async () => {
             const headers = { 'AxonIQ-Access-Token': token }
             return (await fetch(`${url}/v1/persistent-streams${path}`, { method, headers })).status === status
@@ -159,13 +164,13 @@ t.test(
 
         await grant('READ_EVENTS@orders,CONTEXT_ADMIN@bills')
         await getsEvents()
-        await answers('GET', '?context=orders', 200)
-        await answers('DELETE', '/mail?context=orders', 403)
+        await untilStatus('GET', '?context=orders', 200)
+        await untilStatus('DELETE', '/mail?context=orders', 403)
         await grant('CONTEXT_ADMIN@orders')
         await reads('the stream is denied', () =>
           /mail is not authorized for LIST_EVENTS/.test(stream.outcome ?? '')
         )
-        await answers('POST', '/mail/reset?to=tail&context=orders', 200)
+        await untilStatus('POST', '/mail/reset?to=tail&context=orders', 200)
 
         await grant('USE_CONTEXT@orders')
         await getsEvents()

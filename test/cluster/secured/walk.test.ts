@@ -117,8 +117,8 @@ t.test('only public methods and routes work without credentials', { timeout: 120
 })
 
 /** Lists all routes with a literal path by scanning the source files. */
-function* routesOf(folder: string): Iterable<{ method: string; path: string; operation: string }> {
-  for (const entry of readdirSync(folder, { withFileTypes: true, recursive: true })) {
+function* routesOf(directory: string): Iterable<{ method: string; path: string; operation: string }> {
+  for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
     if (!entry.name.endsWith('.ts')) continue
     const text = readFileSync(join(entry.parentPath, entry.name), 'utf8')
     const found = text.matchAll(/app\.(get|post|put|patch|delete)\(\s*'(\/[^']*)',\s*needs\('(\w+)'/g)

@@ -56,11 +56,11 @@ t.test(
 /** Imitates a backup script for Axon Server. Returns the last closed segment, which the next run passes as `after`. */
 async function copyBackup(url: string, target: string, after: number): Promise<number> {
   const get = async <T>(path: string) => (await (await fetch(`${url}/v1/backup/${path}`)).json()) as T
-  const folder = await (await fetch(`${url}/v1/backup/createControlDbBackup`, { method: 'POST' })).text()
+  const directory = await (await fetch(`${url}/v1/backup/createControlDbBackup`, { method: 'POST' })).text()
   const events = await get<{ filenames: string[]; lastClosedSegment: number }>(
     `eventstore?lastClosedSegmentBackedUp=${after}`
   )
   const others = await Promise.all(['filenames?type=SNAPSHOT', 'log/filenames'].map(get<string[]>))
-  for (const file of events.filenames.concat(...others)) cpSync(file, join(target, relative(folder, file)))
+  for (const file of events.filenames.concat(...others)) cpSync(file, join(target, relative(directory, file)))
   return events.lastClosedSegment
 }

@@ -30,7 +30,7 @@ function* replacements(from: number) {
 }
 
 /** Retries a step that may hit a dead node or an election, until it succeeds with a result other than false. */
-async function insist(what: string, step: () => Promise<unknown>): Promise<void> {
+async function retry(what: string, step: () => Promise<unknown>): Promise<void> {
   let cause: unknown
   const attempt = () =>
     step().then(
@@ -63,7 +63,7 @@ t.test(
       await Promise.all(names.map(name => nodes.kill(name)))
       await Promise.all(names.map(name => nodes.start(name)))
     }
-    await insist('the events are stored', async () => {
+    await retry('the events are stored', async () => {
       for (let next = (await writers[0]!.lastToken()) + 1; next < EVENTS; next += EVENTS_PER_AGGREGATE)
         await writers[0]!.appendEncoded(
           Array.from({ length: EVENTS_PER_AGGREGATE }, (_, i) => eventAt(next + i, false))
@@ -78,57 +78,57 @@ t.test(
     t.teardown(stopLoad)
 
     let id = ''
-    await insist('the transformation has started', async () => {
+    await retry('the transformation has started', async () => {
       id = (await client.newest())?.transformationId?.id ?? (await client.start('every tenth'))
     })
     const leader = (await nodes.contexts(FIRST)).find(({ context }) => context === 'default')?.leader ?? FIRST
     await Promise.all([
-      insist('all changes are stored', async () =>
+      retry('all changes are stored', async () =>
         client.replace(id, replacements((await client.newest())!.sequence + 1))
       ),
-      insist('some changes are stored', async () => (await client.newest())!.sequence >= 0).then(() =>
+      retry('some changes are stored', async () => (await client.newest())!.sequence >= 0).then(() =>
         crash(leader)
       )
     ])
     const isApplied = async (each: TransformationClient) =>
       (await each.newest())!.state === TransformationState.APPLIED
     await Promise.all([
-      insist(
+      retry(
         'the transformation is being applied',
         async () =>
           (await client.newest())!.state !== TransformationState.ACTIVE || client.apply(id, CHANGES - 1)
       ),
       ...NODES.map(async (name, i) => {
         // A node that is far behind receives the finished files and rewrites none itself.
-        await insist(
+        await retry(
           `${name} is rewriting`,
           async () => nodes.server(name).output.includes('rewrote an event segment') || isApplied(clients[i]!)
         )
         await crash(name)
       })
     ])
-    await insist('the transformation is applied', () => isApplied(client))
+    await retry('the transformation is applied', () => isApplied(client))
     const { confirmed, wrongReads } = await stopLoad()
     t.same(wrongReads, [], 'every read returned either the old or the new version of each event')
 
     let count = 0
-    await insist('the last token is known', async () => {
+    await retry('the last token is known', async () => {
       count = (await writers[0]!.lastToken()) + 1
     })
-    const copies: Awaited<ReturnType<typeof readAll>>[] = []
+    const replicas: Awaited<ReturnType<typeof readAll>>[] = []
     for (const each of clients)
-      await insist('all events are read', async () => copies.push(await readAll(each, count, confirmed)))
+      await retry('all events are read', async () => replicas.push(await readAll(each, count, confirmed)))
     t.same(
-      copies,
-      NODES.map(() => ({ wrong: 0, missing: [], digest: copies[0]!.digest })),
+      replicas,
+      NODES.map(() => ({ wrong: 0, missing: [], digest: replicas[0]!.digest })),
       'all nodes serve the same transformed bytes'
     )
 
-    await insist('compaction has started', () => client.call('Compact'))
+    await retry('compaction has started', () => client.call('Compact'))
     await crash(THIRD)
     for (const name of NODES) {
       const { url, directory } = nodes.server(name)
-      await insist(`${name} has erased the old content`, async () =>
+      await retry(`${name} has erased the old content`, async () =>
         /^myelin_transformation_old_content\{.*\} 0/m.test(
           await (await fetch(`${url}/actuator/prometheus`)).text()
         )

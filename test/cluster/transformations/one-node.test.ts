@@ -57,7 +57,8 @@ t.test("a transformation and a compaction erase a person's data", { timeout: 300
   await transform('anonymous')
   await events.unary(`${PACKAGE}.EventStore/AppendSnapshot`, jane('anonymous')[0]!)
   await events.unary(`${PACKAGE}.EventScheduler/CancelScheduledEvent`, schedule)
-  for (const place of [/\.journal/, /\/state\//]) t.match(filesWith(server.directory, SECRET).join(), place)
+  for (const location of [/\.journal/, /\/state\//])
+    t.match(filesWith(server.directory, SECRET).join(), location)
   await client.call('Compact')
   await server.waitFor(/no longer hold the old content/, 60_000)
   // RocksDB deletes compacted files in a background thread.

@@ -14,7 +14,7 @@ const COUNT = 35
 const ALL_NEW = new Map(range(0, COUNT).map(n => [n, event('long', n, 1000 + n, 'new'.repeat(n))]))
 const NEW_TEXTS = [...ALL_NEW.values()].map(each => each.toString('latin1'))
 
-async function dropOld(tiered: TieredNodes): Promise<void> {
+async function offloadOld(tiered: TieredNodes): Promise<void> {
   await tiered.fill(COUNT)
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   await tiered.untilFiles({ a: '---E', s: 'EEEE' })
@@ -38,7 +38,7 @@ async function compact(tiered: TieredNodes, names: readonly string[]): Promise<v
 
 t.test('offloaded events are transformed on a SECONDARY, and on members that were down', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
-  await dropOld(tiered)
+  await offloadOld(tiered)
   await tiered.untilFiles({ p: 'EEEE' })
   const id = await collect(tiered.store('a'), ALL_NEW)
   const disks = { s: tiered.nodes.crash('s'), p: tiered.nodes.crash('p') }
@@ -63,7 +63,7 @@ t.test('offloaded events are transformed on a SECONDARY, and on members that wer
 
 t.test('offloaded events stay readable while the SECONDARY replaces their files', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
-  await dropOld(tiered)
+  await offloadOld(tiered)
   const store = tiered.store('a')
   await beginApplying(store, ALL_NEW)
   await until(

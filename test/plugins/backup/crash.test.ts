@@ -7,7 +7,7 @@ import { openBackup } from '../../../plugins/backup/verify.js'
 import { snapshotFeature } from '../../../src/eventstore/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
-import { nodesOf } from '../../cluster/memory/memory-nodes.js'
+import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
@@ -94,7 +94,7 @@ t.test('power loss', async t => {
         const outcome = isMarked ? 'marked' : disk.fs.paths.length === 0 ? 'nothing' : 'everything'
         outcomes.add(hasEnded ? `ended with ${outcome}` : outcome)
         if (outcome !== 'everything') continue
-        const restored = await nodesOf(t).start('new', disk)
+        const restored = await createNodes(t).start('new', disk)
         t.same(await streamOf(restored.eventStore.get(CONTEXT)), saved)
       }
       outcomes.delete('everything')
@@ -116,7 +116,7 @@ t.test('power loss', async t => {
           () => false
         )
         disk.crash()
-        const nodes = nodesOf(t)
+        const nodes = createNodes(t)
         const { preserved } = (await nodes.start('new', disk)).eventStore
         if ((await preserved.findRestored(CONTEXT)) === undefined) {
           t.notOk(hasEnded)

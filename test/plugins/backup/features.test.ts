@@ -11,7 +11,7 @@ import {
   streamFeature,
   transformationFeature
 } from '../../../src/eventstore/index.js'
-import { join, nodesOf, until } from '../../cluster/memory/memory-nodes.js'
+import { createNodes, join, until } from '../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -90,7 +90,7 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
     t.same(gapsIn(await volume.create(tiered.nodes.node(name), name)), [], `the backup of ${name} is current`)
     t.equal((await verifyCommand(`/backups/${name}`, volume.fs)).exitCode, 0)
 
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     nodes.extentBytes = tiered.nodes.extentBytes
     const first = await nodes.start('new', await volume.restore(name, 'new'))
     await restoreIntoCluster(await volume.restoreOptions(name, first.disk, { [CONTEXT]: 'copy' }))

@@ -8,7 +8,7 @@ import { openBackup } from '../../../plugins/backup/verify.js'
 import { ADMIN_GROUP } from '../../../src/cluster/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
-import { checkpointed, nodesOf, until } from '../../cluster/memory/memory-nodes.js'
+import { checkpointed, createNodes, until } from '../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { BackupVolume, gapsIn } from './memory-backups.js'
 
@@ -143,7 +143,7 @@ t.test('a corrupt or closed replica excludes only its own context from the backu
   await tiered.restart('a')
   t.same(gapsIn(await volume.create(nodes.node('a'), '2')), ['orders unavailable'])
   t.match(await verifyCommand('/backups/2', volume.fs), { exitCode: 3, text: /lacks orders/ })
-  const restored = await nodesOf(t).start('new', await volume.restore('2', 'new'))
+  const restored = await createNodes(t).start('new', await volume.restore('2', 'new'))
   t.equal(restored.eventStore.get('other').lastToken(), 0)
 })
 

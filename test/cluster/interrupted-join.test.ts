@@ -2,13 +2,13 @@ import t from 'tap'
 import { aggregateFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, until } from './memory/memory-nodes.js'
 
 const statusOf = ({ cluster, consensus }: MemoryNode) =>
   consensus.status(cluster.admin.metadata.find('default')!.group)
 
 t.test('a new member that is killed before its first snapshot arrives resumes waiting for it', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = await nodes.form('a')
   await a!.eventStore
     .get('default')

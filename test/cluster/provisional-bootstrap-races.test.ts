@@ -2,9 +2,9 @@ import t from 'tap'
 import { BootstrapGuard } from '../../src/cluster/membership/bootstrap-guard.js'
 import type { PeerHandshake } from '../../src/peers/index.js'
 import { MemoryNode } from './memory/memory-node.js'
-import { nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, until } from './memory/memory-nodes.js'
 
-const listeners = new WeakMap<MemoryNode, ((greeting: PeerHandshake) => void)[]>()
+const listeners = new WeakMap<MemoryNode, ((handshake: PeerHandshake) => void)[]>()
 MemoryNode.prototype.onHandshake = function (listener) {
   listeners.set(this, [...(listeners.get(this) ?? []), listener])
 }
@@ -15,7 +15,7 @@ function callFromOldCluster(node: MemoryNode): void {
 }
 
 t.test('a node that crashes while abandoning a provisional bootstrap restarts as a new node', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await until('the context is idle', () => a.eventStore.get('default').state.featureVersion >= 3)
   await a.cluster.bootstrapGuard.bootstrapProvisionally(async () => {})
@@ -31,7 +31,7 @@ t.test('a node that crashes while abandoning a provisional bootstrap restarts as
 })
 
 t.test('a DNS failure does not prove that the peers are absent', async t => {
-  const a = await nodesOf(t).start('a')
+  const a = await createNodes(t).start('a')
   const guard = new BootstrapGuard({
     ...(a.cluster.bootstrapGuard as unknown as { options: ConstructorParameters<typeof BootstrapGuard>[0] })
       .options,

@@ -46,8 +46,8 @@ t.test('an entity whose first event is deleted is never read partially', async t
   t.teardown(() => clearInterval(ticking))
   t.teardown(() => node.eventStore.close())
   await node.contexts.createContext({ context: CONTEXT, dcbContext: true })
-  const answer = await source(node.eventStore.get(CONTEXT), ACCOUNT).catch(({ code }) => code)
-  t.same(answer, DELETED.code, 'from the event files alone')
+  const result = await source(node.eventStore.get(CONTEXT), ACCOUNT).catch(({ code }) => code)
+  t.same(result, DELETED.code, 'from the event files alone')
 
   const store = node.eventStore.get(CONTEXT)
   const reopened = [{ id: 'again', name: 'Opened', tags: ['account=2'] }]

@@ -60,10 +60,10 @@ t.test(
     t.equal(await client.lastToken(), confirmed - 1)
 
     t.equal(await nodes.server('node-3').stop(), 0)
-    const stranger = await start('node-3', 'a token of its own')
+    const unauthenticated = await start('node-3', 'a token of its own')
     await until('a node with a different token is rejected, and the log says why', () =>
       /does not have this node's internal token/.test(nodes.server('node-1').output)
     )
-    t.match(stranger.output, /Started/)
+    t.match(unauthenticated.output, /Started/)
   }
 )

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, until } from './memory/memory-nodes.js'
 
 for (const reason of ['lost its disk', 'was removed'])
   t.test(`a node that ${reason} gets a new id even if it joins through a lagging member`, async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, old] = await nodes.form('a', 'c', 'd')
     const b = await nodes.start('b')
     await join(b, a!, [])

@@ -2,7 +2,7 @@ import t from 'tap'
 import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
 import { StorageFullError, writeSynced } from '../../../src/storage/index.js'
 import type { MemoryDisk, MemoryNode } from '../memory/memory-node.js'
-import { checkpointed, join, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, createNodes, join, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
 
 const eventFiles = ({ fs }: MemoryDisk, below = '/events/') =>
@@ -12,7 +12,7 @@ const groupOf = ({ cluster }: MemoryNode, name: string) => cluster.admin.metadat
 t.test(
   'deleting a context spares another context that had the same id before the journal was lost',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     let [a] = (await nodes.form('a')) as [MemoryNode]
     await checkpointed(a, ADMIN_GROUP)
     await a.eventStore.checkpointer.stop()
@@ -34,7 +34,7 @@ t.test(
 )
 
 t.test('files from another cluster that a deletion has spared are still spared after a crash', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, other] = [await nodes.start('a'), await nodes.start('other')]
   for (const [node, count] of [
     [other, 3],

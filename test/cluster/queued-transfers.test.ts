@@ -4,7 +4,7 @@ import { aggregateFeature } from '../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { Gate } from './memory/gate.js'
-import { checkpointed, join, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, join, until } from './memory/memory-nodes.js'
 
 const ATTEMPTS = 3
 
@@ -17,7 +17,7 @@ t.test(
       warnings.push(`${text}: group ${group}, ${reason}`)
     }
     const log = { ...silentLogger, warn, child: () => log } as Logger
-    const nodes = nodesOf(t, log)
+    const nodes = createNodes(t, log)
     const [a] = await nodes.form('a')
     await a!.administration.createContext({ context: 'orders' })
     await nodes.settled()
@@ -37,18 +37,18 @@ t.test(
     receiver.streamOpened = (from, header, stream) => {
       const { group } = decodeTransferHeader(header)!
       if (groups.includes(group)) offered.push(group)
-      let isAnswered = false
+      let hasResponded = false
       streamOpened(from, header, {
-        write: piece => {
-          isAnswered = true
-          return stream.write(piece)
+        write: chunk => {
+          hasResponded = true
+          return stream.write(chunk)
         },
         end: () => stream.end(),
         abort: error => stream.abort(error),
         async *[Symbol.asyncIterator]() {
-          for await (const piece of stream) {
-            if (isAnswered && groups.includes(group)) await gate.opened
-            yield piece
+          for await (const chunk of stream) {
+            if (hasResponded && groups.includes(group)) await gate.opened
+            yield chunk
           }
         }
       })

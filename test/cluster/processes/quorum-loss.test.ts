@@ -12,7 +12,7 @@ t.test(
     const cluster = new DoomedCluster(t, 'A majority lost for good')
     const { nodes, manual } = cluster
     await cluster.form('_admin,default,seats')
-    await cluster.loseMajority()
+    await cluster.loseQuorum()
     await until('the health report names the recovery command', async () =>
       (await cluster.get('/actuator/health')).includes('myelin continue-alone -S http://localhost')
     )
@@ -29,11 +29,11 @@ t.test(
     t.match((await cluster.run('continue-alone', '--yes')).errors, /still has a quorum/)
 
     // If the survivor responds too late to prevent startup, the node exits shortly afterwards.
-    const lastWords = LOST.map(name =>
+    const finalOutputs = LOST.map(name =>
       nodes.start(name).then(server => server.exited.then(() => server.output), String)
     )
-    for (const words of await Promise.all(lastWords))
-      t.match(words, /node-1 has recovered this cluster from quorum loss/)
+    for (const output of await Promise.all(finalOutputs))
+      t.match(output, /node-1 has recovered this cluster from quorum loss/)
 
     for (const name of LOST)
       cpSync(join(nodes.server(name).directory, 'data'), join(rescue, name, 'data'), { recursive: true })
@@ -41,7 +41,7 @@ t.test(
     await Promise.all(LOST.map(name => nodes.start(name)))
     for (let i = 0; i < 3; i++) await manual.runNext({ eventually: true })
     const [, property] = /^start --(.+)=/.exec(manual.takeNext())!
-    await cluster.judge()
+    await cluster.check()
 
     const [{ lostCluster }] = JSON.parse(await cluster.get('/v1/recoveries'))
     const rescued = await nodes.start('rescued', {
@@ -60,7 +60,7 @@ t.test(
     const cluster = new DoomedCluster(t, 'One context without its majority')
     const { nodes, manual } = cluster
     await cluster.form('default,seats')
-    await cluster.loseMajority()
+    await cluster.loseQuorum()
     await until('the health report names the recovery command', async () =>
       (await cluster.get('/actuator/health')).includes('myelin continue-alone -c default -S')
     )
@@ -74,6 +74,6 @@ t.test(
       await until(`${name} has quarantined its replica`, () => names().some(file => file === '_quarantine'))
       await manual.runNext()
     }
-    await cluster.judge()
+    await cluster.check()
   }
 )

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, join, until } from './memory/memory-nodes.js'
 
 t.test(
   'a node that is added, removed and added again before its group notices still gets the events',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a] = await nodes.form('a')
     const token = await nodes.append()
     const b = await nodes.start('b')

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { MessageType } from '../../src/consensus/core/index.js'
-import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, createNodes, until } from './memory/memory-nodes.js'
 
 const REQUESTS = 3
 
 t.test(
   'a node does not open a corrupt context, but keeps its log and still applies later changes',
   async t => {
-    const nodes = nodesOf(t)
+    const nodes = createNodes(t)
     const [a, b] = await nodes.form('a', 'b', 'c')
     await a!.administration.createContext({ context: 'orders' })
     await nodes.settled()
@@ -29,7 +29,7 @@ t.test(
 )
 
 t.test('a node that has lost the events of a context does not vote for a lagging node', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const [a, b, c] = await nodes.form('a', 'b', 'c')
   await a!.administration.createContext({ context: 'orders' })
   await nodes.settled()

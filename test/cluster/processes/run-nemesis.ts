@@ -9,7 +9,7 @@ import type { RaftProcess } from './raft-process.js'
 import type { RaftProcesses } from './raft-processes.js'
 import { settled } from './role-faults.js'
 
-const REST_MS = 1500
+const FAULT_INTERVAL_MS = 1500
 const AGREE_DEADLINE_MS = 60_000
 const READ_DEADLINE_MS = 120_000
 
@@ -36,7 +36,7 @@ export interface NemesisReport {
  * Injects one fault after another while clients run. Then heals everything, and checks that all nodes are serving, that they have the same
  * events, and that the history is consistent. Throws on any violation.
  */
-export async function torment(processes: RaftProcesses, options: NemesisOptions): Promise<NemesisReport> {
+export async function runNemesis(processes: RaftProcesses, options: NemesisOptions): Promise<NemesisReport> {
   // The clients have their own random number generator, so that the order of the faults depends only on the seed.
   const random = new SeededRandom(options.seed)
   const history = new History()
@@ -62,7 +62,7 @@ export async function torment(processes: RaftProcesses, options: NemesisOptions)
   for (const node of processes.nodes) logs.push(await wholeLog(node))
   const digests = await digestsOf(processes)
   const term = await checkAlive(processes)
-  const checker = history.judge(logs[0]!)
+  const checker = history.check(logs[0]!)
   checkEqual(logs, digests)
   return {
     faults: counts,
@@ -85,13 +85,13 @@ async function runFaults(
   const endMs = startedMs + minutes * 60_000
   let round: string[] = []
   while (performance.now() < endMs) {
-    await new Promise(resolve => setTimeout(resolve, REST_MS))
+    await new Promise(resolve => setTimeout(resolve, FAULT_INTERVAL_MS))
     // Each round injects every fault once, in random order.
     if (round.length === 0) round = shuffled(Object.keys(faults), context.random)
     const name = round.pop()!
-    const words = await (faults[name] as Fault)(context)
+    const description = await (faults[name] as Fault)(context)
     counts[name] = (counts[name] ?? 0) + 1
-    log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(7)} s  ${name}: ${words}`)
+    log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(7)} s  ${name}: ${description}`)
   }
   await heal(context)
   return counts

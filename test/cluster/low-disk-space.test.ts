@@ -1,8 +1,8 @@
 import t from 'tap'
-import { nodesOf, until } from './memory/memory-nodes.js'
+import { createNodes, until } from './memory/memory-nodes.js'
 
 t.test('a leader that is low on disk space transfers leadership, and appends continue', async t => {
-  const nodes = nodesOf(t)
+  const nodes = createNodes(t)
   const members = await nodes.form('a', 'b', 'c')
   const { group } = members[0]!.cluster.admin.metadata.find('default')!
   const leader = () => members.find(({ consensus }) => consensus.status(group)?.role === 'leader')
