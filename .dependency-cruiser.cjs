@@ -25,10 +25,18 @@ const clusterLayers = [
 module.exports = {
   forbidden: [
     {
-      // Type-only imports do not affect load order. They let a state machine step refer to the type of the state it operates on.
       name: 'no-cycles',
+      comment:
+        'type imports count too: move the shared type down, or declare the narrow interface that you need',
       severity: 'error',
-      from: {},
+      from: { pathNot: '^src/consensus/core/' },
+      to: { circular: true }
+    },
+    {
+      name: 'no-runtime-cycles-in-consensus-core',
+      comment: 'a step of the Raft state machine may refer to the type of the state that it operates on',
+      severity: 'error',
+      from: { path: '^src/consensus/core/' },
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } }
     },
     {
@@ -88,13 +96,6 @@ module.exports = {
         path: '^src/eventstore/core/(context-state|context-store|running-context|event-store|feature-set)\\.ts$'
       }
     },
-    {
-      name: 'no-cycles-in-eventstore',
-      comment: 'the event store must have no import cycles, even through types',
-      severity: 'error',
-      from: { path: '^(src|plugins)/eventstore/' },
-      to: { circular: true }
-    },
     forbid('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'message routing persists nothing'),
     forbid(
       'consensus',
@@ -142,13 +143,6 @@ module.exports = {
         pathNot: '/driver/(consensus|group/group|group/components)\\.ts$'
       },
       to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/components)\\.ts$' }
-    },
-    {
-      name: 'no-cycles-in-driver',
-      comment: 'driver components must not depend on each other in a cycle, even through types',
-      severity: 'error',
-      from: { path: '^src/consensus/driver/' },
-      to: { circular: true }
     },
     ...clusterLayers.map((layer, i) => ({
       name: `cluster-${layer}-imports-only-lower-layers`,

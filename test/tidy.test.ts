@@ -1,15 +1,9 @@
-import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { repository } from './support/repository.js'
+import { repository, repositoryFiles } from './support/repository.js'
 
-// By default, Git rejects a clone owned by another user, such as one mounted into a container.
-const git = ['-c', 'safe.directory=*', 'ls-files', '-z', '--cached', '--others', '--exclude-standard']
-const files = execFileSync('git', git, { cwd: repository })
-  .toString()
-  .split('\0')
-  .filter(file => file !== '' && existsSync(join(repository, file)))
+const files = repositoryFiles()
 const isCode = (file: string) =>
   /^(src|plugins)\/.*\.tsx?$/.test(file) && !file.startsWith('src/wire/generated/')
 const code = files.filter(isCode).map(file => ({ file, text: readFileSync(join(repository, file), 'utf8') }))
