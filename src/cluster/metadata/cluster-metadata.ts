@@ -14,10 +14,10 @@ import { createGroup, deleteGroup, removeMember, setMember } from './group-chang
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
   adoptNode,
-  continueAlone,
   initialise,
   moveNode,
   pruneRemovedNodes,
+  recoverFromQuorumLoss,
   registerNode,
   unregisterNode,
   updateNodeRecord
@@ -232,7 +232,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
       }
     }
     case 'continueAlone':
-      return continueAlone(state, change)
+      return recoverFromQuorumLoss(state, change)
     case 'continueContexts':
       return continueContexts(state, change)
     case 'settled':

@@ -158,7 +158,7 @@ export function unregisterNode(
  * Applies quorum-loss recovery of the whole cluster: removes all other nodes, and the contexts of which the survivor has no replica. The
  * cluster id changes, so a removed node that comes back belongs to a different cluster.
  */
-export function continueAlone(
+export function recoverFromQuorumLoss(
   state: MetadataState,
   { cluster, member, node: ownName, copies = {}, recovery }: ChangeOfKind<'continueAlone'>
 ): MetadataState {

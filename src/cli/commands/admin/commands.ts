@@ -16,7 +16,7 @@ import { metrics } from './metrics.js'
 import { initCluster, registerNode, unregisterNode, updateLicense } from './nodes.js'
 import { processors } from './processors.js'
 import { quarantineCommands } from './quarantine.js'
-import { continueAlone, recoveries } from './quorum-recovery.js'
+import { quorumRecovery, recoveries } from './quorum-recovery.js'
 import { repair } from './repair.js'
 import {
   addNodeToReplicationGroup,
@@ -39,7 +39,7 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   status,
   scrub,
   repair,
-  continueAlone,
+  quorumRecovery,
   recoveries,
   ...quarantineCommands,
   updateLicense,

@@ -9,7 +9,7 @@ import { fittedTable } from './table.js'
 /** Timeout for the preview, for which the node queries all other nodes. */
 const PREVIEW_MS_MAX = 30_000
 
-export const continueAlone: AdminCommand = {
+export const quorumRecovery: AdminCommand = {
   name: 'continue-alone',
   group: 'Cluster',
   summary: 'recover from permanent quorum loss, using the data of one surviving node',
