@@ -13,7 +13,7 @@ t.test('a leader that cannot leave its group yet accepts appends until it has le
   t.equal(refused(), undefined)
   t.match(
     c!.cluster.router.refusal('default', 'messages'),
-    { code: 'AXONIQ-1400' },
+    { code: 'AXONIQ-1400', message: /it is not a member\. Connect to a/ },
     'messaging clients are directed to another node'
   )
   const token = await nodes.append()
