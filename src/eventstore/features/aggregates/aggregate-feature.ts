@@ -93,8 +93,8 @@ export class AggregateApi {
         from = snapshot.sequenceNumber + 1
       }
     }
-    // Capture the boundary before reading the classic events. If the context were converted during that read, a boundary captured
-    // afterwards would leave a gap.
+    // Capture the boundary before reading the classic events. If the context were converted during that read, the last classic events would
+    // otherwise be skipped.
     const { classicEnd } = this.state.current
     const end = Math.min(to, store.lastToken()) + 1
     if (classicEnd === undefined || from < classicEnd) {
@@ -115,7 +115,7 @@ export class AggregateApi {
   }
 
   /**
-   * Yields the events of an aggregate in a DCB context with their tokens, starting at `fromToken`, so that they can be shown with their
+   * Yields the events of an aggregate in a DCB context, starting at `fromToken`. Includes their tokens, so that callers can show their
    * tags.
    */
   async *eventsWithTokens(aggregateId: string, fromToken: number): AsyncGenerator<AggregateEvent[]> {

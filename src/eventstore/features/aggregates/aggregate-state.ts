@@ -34,7 +34,7 @@ export interface DeletedAggregates extends DeletedEvents {
   keysWithValue(value: Buffer, from: number): Promise<Buffer[]>
 }
 
-/** The result of a classic append that was applied after its context had been converted to DCB. Nothing was stored. */
+/** The result of a classic append that reached `apply` after its context had been converted to DCB. Nothing was stored. */
 export const CONTEXT_CONVERTED = 'converted'
 
 /** Applies classic appends. A transaction is stored only if it continues the sequence of each of its aggregates without a gap. */

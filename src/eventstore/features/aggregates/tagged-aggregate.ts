@@ -37,8 +37,8 @@ export class TaggedAggregate {
   }
 
   /**
-   * Yields the tagged events with `from` ≤ token < `to`, batched as in `TagSearch.events`. If retention has deleted one of them, throws
-   * AXONIQ-9000 unless `deleted` is `skip`.
+   * Looks up the events with `from` ≤ token < `to` by tag, and yields them in batches like `TagSearch.events`. If retention has deleted one
+   * of them, throws AXONIQ-9000 unless `deleted` is `skip`.
    */
   async *events(
     from: number,
@@ -76,13 +76,13 @@ export class TaggedAggregate {
     return (await this.lastToken(await this.types(), this.start)) ?? this.highestClassicSequence()
   }
 
-  /** Returns the token of the last tagged event at or after `from`, even if that event has been deleted. */
+  /** Returns the token of the last event found by tag at or after `from`, even if that event has been deleted. */
   async lastToken(types: readonly Buffer[], from: number): Promise<number | undefined> {
     const at = Math.max(from, this.start)
     return (await this.#search(types).last(at, this.head)) ?? this.#lastDeleted(types, at)
   }
 
-  /** Returns whether the aggregate has or had a tagged event with `from` ≤ token < `to`. For deleted events, `to` is not enforced. */
+  /** Returns whether a lookup by tag finds an event with `from` ≤ token < `to`. Deleted events count, but `to` does not apply to them. */
   async hasTagged(types: readonly Buffer[], from: number, to: number): Promise<boolean> {
     return (
       ((await this.#search(types).first(from, to)) ?? (await this.#lastDeleted(types, from))) !== undefined

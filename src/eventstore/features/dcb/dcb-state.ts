@@ -156,7 +156,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
-    assert(this.#prepared !== undefined, 'prepared before apply')
+    assert(this.#prepared !== undefined, 'prepare must run before apply')
     const { refusal, tags } = this.#prepared
     this.#prepared = undefined
     if (kind === DcbEntry.appendIf) return refusal ?? this.#append(entry, storedAtMs)

@@ -152,7 +152,8 @@ export class TagSearch {
   }
 
   /**
-   * Matches events as they were stored. A long search ends its page after each memtable or SSTable, to free its slot for a waiting search.
+   * Matches events as they were stored. A long search ends its page after each memtable or SSTable, so that a waiting search gets its
+   * permit.
    */
   async #searchIndex(range: SearchRange): Promise<Page> {
     const { index } = this.scope

@@ -64,7 +64,7 @@ export class RetentionApi {
   }
 
   /**
-   * Records a watermark. Its time must have been read after the events before it were stored. Set `isSeal` if the token came from
+   * Records a watermark. The clocks must have been read after the events that it covers were stored. Set `isSeal` if the token came from
    * `sealSegment`.
    */
   async recordWatermark(watermark: TimeWatermark, isSeal: boolean): Promise<void> {

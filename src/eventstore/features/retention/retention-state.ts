@@ -196,7 +196,8 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     }
     this.saved = { ...this.saved, tombstonesWritten }
     overlay.delete(this.#watermarkBucket, encodeOrdered(to))
-    // From now on, an append whose check stopped before the end of these events is returned to the leader, which consults the tombstones.
+    // From now on, `apply` sends an append back to the leader if its check did not cover these events. The leader then consults the
+    // tombstones.
     this.#expireBefore(to)
     this.#deleteBefore(to)
     if (overlay.bytes > OVERLAY_BYTES_MAX) this.#checkpointSoon()

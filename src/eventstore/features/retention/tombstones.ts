@@ -7,7 +7,7 @@ import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY, decodeKeyField, encodeTerm, keyField, type Term } from '../../core/tags/terms.js'
 
 /**
- * The record that remains of the deleted events with a given tag or name.
+ * Records that events with a given tag or name have been deleted.
  *
  * - `key`: the first 12 bytes of the SHA-256 of the tag value or name, followed by the tag key as encoded in a `Term`.
  * - `value`: the `u48` token of the last such event. For `AGGREGATE_KEY`, the aggregate type follows, encoded like a tag key.
@@ -17,6 +17,7 @@ export interface Tombstone {
   readonly value: Buffer
 }
 
+/** The state store key kind for tombstones. */
 export const TOMBSTONE_KEY_KIND = 0x76
 
 const HASH_BYTES = 12

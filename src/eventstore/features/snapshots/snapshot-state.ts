@@ -79,7 +79,7 @@ export class SnapshotState implements FeatureState<number> {
     if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.needs.options.checkSnapshotSequence)
       return undefined
     const highest = index.highestSequence(aggregateIdentifier)
-    assert(highest !== undefined, 'prepared before apply')
+    assert(highest !== undefined, 'prepare must run before apply')
     return sequenceNumber <= highest
       ? undefined
       : invalidSnapshotError({ aggregateIdentifier, sequenceNumber }, highest)

@@ -9,8 +9,8 @@ import type { StreamDefinition } from './stream-record.js'
 /** Sentinel hash for an event that the filter excludes. */
 export const NO_SEGMENT = -1
 /**
- * Sentinel hash for an event whose sequence key could not be read in time. Guessing a segment could lose the event, because a later attempt
- * may yield a different one.
+ * Sentinel hash for an event whose sequence key could not be read in time. The event goes to every segment: a guess could lose it, because
+ * a later attempt may succeed and choose a different segment.
  */
 export const ALL_SEGMENTS = -2
 

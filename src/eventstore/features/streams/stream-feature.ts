@@ -236,7 +236,7 @@ function checkName(what: 'id' | 'name', text: string): void {
     )
 }
 
-/** Persistent streams: event streams whose progress is stored on the server. Its checkpoint value is the newest generation. */
+/** Persistent streams are event streams whose progress is stored on the server. The checkpoint value is the newest generation. */
 export const streamFeature = defineFeature({
   name: 'streams',
   entryKinds: StreamEntry,

@@ -28,7 +28,7 @@ export class TransformationBacklog implements Corrections {
       this.items.push({ transformation, rewrittenTo: state === 'CANCELLED' ? extent.to : extent.from })
   }
 
-  /** Number of events from the first change missing from the files to the last one. */
+  /** Size of the token ranges that still have to be rewritten, in events. */
   get eventsLeft(): number {
     return this.items.reduce(
       (sum, item) => sum + Math.max(0, item.transformation.extent.to - item.rewrittenTo),

@@ -9,14 +9,14 @@ import type { WorkerEnvironment } from './segment-rewrite.js'
  */
 export async function eraseOldContent({
   context,
-  waits,
+  waiter,
   checkpointer,
   isCopying,
   discardReceived
 }: WorkerEnvironment): Promise<void> {
   const { keySpace, options, segments } = context
   const isErased = await options.sequencer.beginErasure?.(options.group)
-  await waits.until(
+  await waiter.until(
     'the journal still holds older entries for the context, for example because of a state transfer',
     async () => {
       await checkpointer.releaseLog()
@@ -24,22 +24,22 @@ export async function eraseOldContent({
     }
   )
   // Their open iterators would pin old values in the state store.
-  await waits.until("a backup or state transfer is copying this node's state", () => !isCopying())
-  await waits.until(
+  await waiter.until("a backup or state transfer is copying this node's state", () => !isCopying())
+  await waiter.until(
     'retention has not yet removed the files of deleted events',
     () => !segments.retention.hasDeleted
   )
   await discardReceived()
   // A replica that caught up from the log rather than by state transfer still has the files of its preserved store.
   await new ReturnedSegments(options).release()
-  await waits.until(
+  await waiter.until(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',
     async () => (await quarantineForReplica(options).listForContext(options)).length === 0
   )
   // The state store retains deleted and overwritten values until it compacts their keys.
   for (const kind of options.schema.eventKeyKinds) {
     for (const space of [keySpace, otherKeySpace(keySpace)]) {
-      waits.throwIfStopped()
+      waiter.throwIfStopped()
       const gte = contextBucket(kind, space)
       await options.store.compact({ gte, lt: prefixEnd(gte) })
     }

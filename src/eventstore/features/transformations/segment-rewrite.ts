@@ -11,7 +11,7 @@ import type { Waiter } from './waiter.js'
 export interface WorkerEnvironment extends MemberServices {
   readonly context: Pick<StateCore, 'options' | 'segments' | 'manifest' | 'keySpace'>
   readonly stored: TransformationStore
-  readonly waits: Waiter
+  readonly waiter: Waiter
 }
 
 /** Name of the temporary file, in the context's directory, to which the next version of a segment is written. */
@@ -24,7 +24,7 @@ export async function rewriteSegments(environment: WorkerEnvironment, item: Back
   const { transformation } = item
   const { from, to } = transformation.extent
   for (;;) {
-    environment.waits.throwIfStopped()
+    environment.waiter.throwIfStopped()
     const { changes } = await stored.changes(
       transformation,
       Math.max(item.rewrittenTo, segments.firstToken),
@@ -106,10 +106,10 @@ async function fetchRewritten(
  * unchanged.
  */
 function replaceWhenUnused(
-  { waits, checkpointer, isCopying }: WorkerEnvironment,
+  { waiter, checkpointer, isCopying }: WorkerEnvironment,
   replace: () => Promise<void>
 ): Promise<void> {
-  return waits.until("a backup or state transfer is copying this node's files", () =>
+  return waiter.until("a backup or state transfer is copying this node's files", () =>
     checkpointer.runExclusive(async () => !isCopying() && replace().then(() => true))
   )
 }
@@ -119,13 +119,13 @@ function replaceWhenUnused(
  * or deletes the segment in the meantime.
  */
 function adoptSegment(
-  { context, waits, repairSources }: WorkerEnvironment,
+  { context, waiter, repairSources }: WorkerEnvironment,
   { number }: Transformation,
   segment: number
 ): Promise<void> {
   const { segments } = context
   const { nextToken } = segments.segmentOf(segment)
-  return waits.until(`no SECONDARY has rewritten the events starting at token ${segment} yet`, async () => {
+  return waiter.until(`no SECONDARY has rewritten the events starting at token ${segment} yet`, async () => {
     const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
       summary => (summary.version ?? 0) >= number
     )
@@ -153,12 +153,12 @@ async function withTemporaryFile(
 }
 
 /** Returns a function that loads the replacements for a token range. It keeps that range and at most one more page in memory. */
-function replacementLoader({ stored, waits }: WorkerEnvironment, transformation: Transformation) {
+function replacementLoader({ stored, waiter }: WorkerEnvironment, transformation: Transformation) {
   const end = transformation.extent.to
   const events = new Map<number, Buffer>()
   let loadedTo = 0
   return async (from: number, to: number): Promise<ReadonlyMap<number, Buffer>> => {
-    await waits.throttle()
+    await waiter.throttle()
     for (const token of events.keys()) if (token < from) events.delete(token)
     while (loadedTo < Math.min(to, end)) {
       const { changes, next } = await stored.changes(transformation, Math.max(from, loadedTo), end)

@@ -106,7 +106,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return this.finishedCompactions < this.saved.compactions
   }
 
-  /** The state of all transformations' old content on this replica's disks. */
+  /** Whether the old content of transformed events is still on this replica's disks, is being erased, or is gone. */
   get oldContent(): 'kept' | 'erasing' | 'erased' {
     if (this.saved.compactedThrough !== this.saved.newest?.number) return 'kept'
     return this.isCompacting ? 'erasing' : 'erased'

@@ -30,8 +30,8 @@ export class TransformationWorker {
 
   constructor(state: WorkerState, services: MemberServices) {
     const { clock, log, name: context } = state.context.options
-    const waits = new Waiter(services.store)
-    this.#environment = { ...services, state, context: state.context, stored: state.stored, waits }
+    const waiter = new Waiter(services.store)
+    this.#environment = { ...services, state, context: state.context, stored: state.stored, waiter }
     this.#task = new BackgroundTask({
       clock,
       step: () =>
@@ -39,19 +39,19 @@ export class TransformationWorker {
           this.#failures = undefined
         }),
       onError: error => {
-        if (waits.isStopped) return
-        waits.obstacle = reasonOf(error)
-        waits.isOverdue = false
+        if (waiter.isStopped) return
+        waiter.obstacle = reasonOf(error)
+        waiter.isOverdue = false
         const { eventsLeft } = state.backlog
         const before = this.#failures?.eventsLeft === eventsLeft ? this.#failures.count : 0
-        this.#failures = { count: before + 1, reason: waits.obstacle, eventsLeft }
-        log.warn({ context, reason: waits.obstacle }, 'a transformation step failed; retrying')
+        this.#failures = { count: before + 1, reason: waiter.obstacle, eventsLeft }
+        log.warn({ context, reason: waiter.obstacle }, 'a transformation step failed; retrying')
       }
     })
   }
 
   get obstacle(): string | undefined {
-    return this.#environment.waits.obstacle
+    return this.#environment.waiter.obstacle
   }
 
   /**
@@ -59,8 +59,8 @@ export class TransformationWorker {
    * finish.
    */
   get stallReason(): string | undefined {
-    const { state, waits, isCopying } = this.#environment
-    if (waits.isOverdue && !isCopying()) return waits.obstacle
+    const { state, waiter, isCopying } = this.#environment
+    if (waiter.isOverdue && !isCopying()) return waiter.obstacle
     const { count = 0, reason, eventsLeft } = this.#failures ?? {}
     return count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft ? reason : undefined
   }
@@ -71,14 +71,14 @@ export class TransformationWorker {
   }
 
   stop(): Promise<void> {
-    this.#environment.waits.stop()
+    this.#environment.waiter.stop()
     return this.#task.stop()
   }
 
   #nextStep(): Promise<void> | undefined {
-    const { state, waits } = this.#environment
-    if (waits.isStopped) return undefined
-    waits.obstacle = undefined
+    const { state, waiter } = this.#environment
+    if (waiter.isStopped) return undefined
+    waiter.obstacle = undefined
     const [oldest] = state.backlog.items
     if (oldest === undefined) return state.isCompacting ? this.#erase() : undefined
     const { transformation, rewrittenTo } = oldest
@@ -93,20 +93,20 @@ export class TransformationWorker {
   }
 
   #proposeApplied({ id }: Transformation): Promise<void> {
-    const { store, state, waits } = this.#environment
+    const { store, state, waiter } = this.#environment
     const isStored = () =>
       proposeStep(store, { kind: 'applied', id }).then(
         () => true,
         () => false
       )
-    return waits.until('the context is not accepting writes', () => !state.isLeading || isStored())
+    return waiter.until('the context is not accepting writes', () => !state.isLeading || isStored())
   }
 
   async #deleteChanges(transformation: Transformation): Promise<void> {
-    const { state, waits } = this.#environment
+    const { state, waiter } = this.#environment
     await this.#checkpoint()
     for (let { from, to } = transformation.extent; from < to; ) {
-      await waits.throttle()
+      await waiter.throttle()
       const { changes, next } = await state.stored.changes(transformation, from, to)
       await state.stored.deleteChanges(transformation, changes)
       from = next
@@ -132,10 +132,10 @@ export class TransformationWorker {
    * of it.
    */
   #checkpoint(): Promise<void> {
-    const { store, checkpointer, waits } = this.#environment
+    const { store, checkpointer, waiter } = this.#environment
     const { sequencer, group } = store.options
     const { index } = sequencer.applied(group)
-    return waits.until('a checkpoint cannot be written, probably because the disk is full', async () => {
+    return waiter.until('a checkpoint cannot be written, probably because the disk is full', async () => {
       await checkpointer.advanceTo(group, index)
       return (checkpointer.newest(group)?.position.index ?? 0) >= index
     })

@@ -36,6 +36,7 @@ export interface PostdatedEvents {
   readonly timestampMs: number
 }
 
+/** The bounds of an empty set of changes. */
 export const NO_CHANGE_BOUNDS: ChangeBounds = {
   from: Number.MAX_SAFE_INTEGER,
   to: 0,

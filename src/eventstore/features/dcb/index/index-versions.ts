@@ -29,7 +29,7 @@ export class IndexVersions {
     this.current = this.#create(this.#desiredVersion)
   }
 
-  /** Starts indexing. It is idempotent and may be called at any time. Until then, the index is empty and uses no resources. */
+  /** Starts indexing. Calling this again has no effect. Before the first call, the index is empty and uses no resources. */
   open(): Promise<void> {
     this.#opening ??= this.#open().catch((error: unknown) => {
       this.#opening = undefined

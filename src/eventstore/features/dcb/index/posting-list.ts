@@ -25,7 +25,7 @@ export interface PostingList {
 export interface PostingSource {
   readonly firstToken: number
   readonly nextToken: number
-  /** The cost of one `postings` call, in the units of `Cost`. */
+  /** The cost of one `postings` call, in the units of `WorkCost`. */
   readonly cost: number
   /** Returns false if no event has the term. False positives are possible. Never reads from disk. */
   mayContain(term: Term): boolean

@@ -41,8 +41,8 @@ export interface TagIndexStats {
 }
 
 /**
- * An LSM tree that maps the names and tags that events were stored with to posting lists. New events go into a memtable, full memtables are
- * flushed to SSTables, and SSTables of the same level are compacted.
+ * The tag index: an LSM tree that maps each event name and tag, as originally stored, to a posting list. New events go into a memtable,
+ * full memtables are flushed to SSTables, and SSTables of the same level are compacted.
  *
  * The index covers a gapless prefix of the events, but may lag after a restart, a state transfer or corruption, and while the disk is full.
  * It then catches up in the background while searches scan the unindexed events, so results never depend on its progress.

@@ -61,7 +61,7 @@ export class Consumer implements LeaseHolder {
   acknowledge(segment: number, position: number): void {
     const lease = this.#leaseOf(segment)
     if (position === PENDING_WORK_DONE) {
-      // The client sends this once per lease, so it settles either a closing lease or an earlier expired one, but not both.
+      // The client sends this signal once per lease, so it settles either a lease that is being revoked or an expired one, but not both.
       if (lease?.revocationTimer === undefined) this.#forgetExpiredLease(segment)
       else this.delivery.release(lease)
     } else if (lease !== undefined && position <= lease.sentToken && !this.#delayIfAmbiguous(lease, position))
@@ -124,9 +124,9 @@ export class Consumer implements LeaseHolder {
   }
 
   /**
-   * Delays an ambiguous acknowledgement, and returns whether it did. Acknowledgements carry no generation, so a slow handler may send one
-   * from before a reset after its client has been given the segment again. A stale one is immediately followed by "pending work done", so
-   * the acknowledgement is accepted only if that does not arrive.
+   * Delays an acknowledgement that may be stale, and returns whether it did. Acknowledgements carry no generation, so a slow handler may
+   * send one from before a reset after its client has been given the segment again. A stale acknowledgement is immediately followed by
+   * `PENDING_WORK_DONE`, so this one is accepted only if that signal does not arrive.
    */
   #delayIfAmbiguous(lease: Lease, position: number): boolean {
     const doubt = this.#expiredLeases.get(lease.segment)
