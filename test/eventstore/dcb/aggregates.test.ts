@@ -129,7 +129,7 @@ t.test('finds an entity written only by DCB clients by its identifier alone', as
     store,
     Array.from({ length: 1001 }, (_, i) => tagged('', `${i}=common`))
   )
-  await t.rejects(read(store, 'common'), /More than 1000 keys/)
+  await t.rejects(read(store, 'common'), /More than 1000 tag keys/)
 })
 
 t.test('events are translated in both directions', async t => {
