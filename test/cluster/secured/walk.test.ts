@@ -1,10 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import t from 'tap'
 import { listRpcs } from '../../hostile/support/reflection.js'
 import { runMyelin } from '../../support/cluster-processes.js'
-import { repository } from '../../support/repository.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 const bytes = (message: Buffer) => message
@@ -86,13 +85,14 @@ t.test('only public methods and routes work without credentials', { timeout: 120
   })
 
   await t.test('HTTP routes need a token and a role', async t => {
-    const routes = [...routesOf(join(repository, 'plugins', 'rest'))]
-    t.ok(routes.length > 50, `${routes.length} routes`)
+    const routes = await listRoutes(server.url)
+    t.ok(routes.length > 120, `${routes.length} routes`)
     for (const { method, path, operation } of routes) {
-      const url = server.url + path.replace(/:\w+/g, 'x')
+      const url = server.url + path.replace(/\{\w+\}/g, 'x')
       const status = async (headers: Record<string, string>) =>
         (await fetch(url, { method, headers, redirect: 'manual' })).status
-      if (operation === 'OPEN') t.notMatch([401, 403], await status({}), path)
+      // The start page requires a login only from browsers. Other clients, such as load balancers, get a fixed text.
+      if (operation === 'OPEN' || path === '/') t.notOk([401, 403].includes(await status({})), path)
       else {
         t.equal(await status({}), 401, `${method} ${path}`)
         t.equal(await status({ 'AxonIQ-Access-Token': 'unknown' }), 403, `${method} ${path}`)
@@ -116,13 +116,16 @@ t.test('only public methods and routes work without credentials', { timeout: 120
   })
 })
 
-/** Lists all routes with a literal path by scanning the source files. */
-function* routesOf(directory: string): Iterable<{ method: string; path: string; operation: string }> {
-  for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
-    if (!entry.name.endsWith('.ts')) continue
-    const text = readFileSync(join(entry.parentPath, entry.name), 'utf8')
-    const found = text.matchAll(/app\.(get|post|put|patch|delete)\(\s*'(\/[^']*)',\s*needs\('(\w+)'/g)
-    for (const [, method = '', path = '', operation = ''] of found)
-      yield { method: method.toUpperCase(), path, operation }
+/** Lists every route that the server has mounted, from its OpenAPI document. */
+async function listRoutes(url: string): Promise<{ method: string; path: string; operation: string }[]> {
+  const { paths } = (await (await fetch(`${url}/v3/api-docs`)).json()) as {
+    paths: Record<string, Record<string, { 'x-operation': string }>>
   }
+  return Object.entries(paths).flatMap(([path, methods]) =>
+    Object.entries(methods).map(([method, route]) => ({
+      method: method.toUpperCase(),
+      path,
+      operation: route['x-operation']
+    }))
+  )
 }
