@@ -61,7 +61,7 @@ export interface RemovalOptions {
 
 /**
  * The operator API for inspecting and changing the cluster. Every change is an entry in the `_admin` log, and can be submitted to any
- * member of `_admin`. A change resolves once it is committed. If it rejects with a `ServerError` (docs/reference/errors.md), nothing was changed,
+ * member of `_admin`. A change resolves once it is committed. If it rejects with a `ServerError`, nothing was changed,
  * with two exceptions: AXONIQ-10003 means that the outcome is unknown, and AXONIQ-7000 that the change is committed but has not yet taken
  * effect on this node. The read methods use local state and never wait for other nodes.
  */

@@ -17,7 +17,7 @@ for (const guide of ['configure-with-a-properties-file.md', 'install-a-plugin.md
     const page = new Walkthrough(`how-to/${guide}`, {
       directory,
       localise: text => text.replaceAll('8024', `${httpPort}`),
-      env: { MYELIN_REPO: repository }
+      env: { REPO: repository }
     })
     await page.runUntil('myelin start')
     const server = await ServerProcess.start({ directory, standalone: false })
