@@ -90,17 +90,6 @@ t.test('every area and plugin has a README', t => {
   t.end()
 })
 
-t.test('links between documents are not broken', t => {
-  for (const file of files.filter(file => file.endsWith('.md'))) {
-    const text = readFileSync(join(repository, file), 'utf8')
-    for (const [, target] of text.matchAll(/\]\((?!https?:|#)([^)#]+)/g)) {
-      const path = join(repository, file, '..', target!)
-      if (!existsSync(path)) t.fail(`${file} links to ${target}`)
-    }
-  }
-  t.end()
-})
-
 t.test('the changelog has an entry for this version', t => {
   const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
     version: string

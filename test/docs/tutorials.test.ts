@@ -8,6 +8,14 @@ import { Walkthrough } from '../support/walkthrough.js'
 
 const options = { skip: missingProgram('curl') ?? false }
 
+t.test('the commands in the README work as shown', options, async t => {
+  const directory = t.testdir()
+  const server = await ServerProcess.start({ directory })
+  t.teardown(() => server.stop())
+  const localise = (text: string) => text.replaceAll('8024', `${server.httpPort}`)
+  await t.resolves(new Walkthrough('../README.md', { directory, localise }).finish())
+})
+
 t.test('the commands in "Store your first events" work as shown', options, async t => {
   const directory = t.testdir()
   let server = await ServerProcess.start({ directory })
