@@ -106,7 +106,8 @@ export class FeatureSet implements StateSchema {
 
 /** Holds one instance (a state or an API) for each feature of a context. Adding an instance injects it into the features that need it. */
 export class FeatureInstances<T> {
-  readonly #byFeature = new Map<unknown, T>()
+  // Keyed by name, because a plugin outside the bundle has its own copy of each feature object.
+  readonly #byName = new Map<string, T>()
   readonly #needs: Record<string, unknown>[]
 
   constructor(private readonly wired: readonly WiredFeature[]) {
@@ -119,14 +120,14 @@ export class FeatureInstances<T> {
   }
 
   add(feature: Feature, instance: T): void {
-    this.#byFeature.set(feature, instance)
+    this.#byName.set(feature.name, instance)
     for (const [i, { uses }] of this.wired.entries())
       for (const name in uses) if (uses[name] === feature) this.#needs[i]![name] = instance
   }
 
   get(feature: { readonly name: string }): T {
     return (
-      this.#byFeature.get(feature) ??
+      this.#byName.get(feature.name) ??
       assert.fail(`the event store was assembled without the feature ${feature.name}`)
     )
   }
