@@ -86,7 +86,7 @@ t.test(
     t.match(await lastToken(earlier), { status: '0' }, 'an authenticated client keeps its connection')
     await client.append('first', 0, 20, 100_000)
     await assertMetric(t, 'process.files.open', open => open < DESCRIPTORS * 0.6)
-    t.match(server.output, /WARN.*limit of open files/)
+    t.match(server.output, /WARN.*open file limit allows fewer/)
   }
 )
 
