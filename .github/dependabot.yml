@@ -14,11 +14,11 @@ updates:
         exclude-patterns: [rocksdb, classic-level]
     ignore:
       # Follows the oldest supported version of Node.
-      - dependency-name: '@types/node'
-        update-types: ['version-update:semver-major']
+      - dependency-name: "@types/node"
+        update-types: ["version-update:semver-major"]
       # dependency-cruiser and tap need the compiler API of TypeScript 5. The compiler itself is @typescript/native.
       - dependency-name: typescript
-        update-types: ['version-update:semver-major']
+        update-types: ["version-update:semver-major"]
 
   - package-ecosystem: github-actions
     directory: /
