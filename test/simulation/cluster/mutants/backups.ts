@@ -130,7 +130,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'backup retention',
     with: ['backups', 'corruptBackups', 'contexts'],
-    seed: 7
+    seed: 13
   },
   {
     name: 'repair-ignores-generation',

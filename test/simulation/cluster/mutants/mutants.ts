@@ -192,7 +192,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['failingVolume'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'erasure-skips-journal',
