@@ -35,11 +35,19 @@ export class AwaitedHandlers<T> {
     return this.#waiting.size
   }
 
-  /** Records that the last handler for a name has left and is expected to return soon. */
-  expect(name: string): void {
+  /** Records that the last handler for a name has left and is expected to return within `remainingMs`. Never shortens a deadline. */
+  expect(name: string, remainingMs = EXPECTED_MS): void {
+    const untilMs = Math.max(this.#expected.get(name) ?? 0, this.clock.monotonicMs() + remainingMs)
     this.#expected.delete(name)
     if (this.#expected.size >= NAMES_MAX) this.#removeExpired()
-    if (this.#expected.size < NAMES_MAX) this.#expected.set(name, this.clock.monotonicMs() + EXPECTED_MS)
+    if (this.#expected.size < NAMES_MAX) this.#expected.set(name, untilMs)
+  }
+
+  /** Returns the names whose handlers are still expected to return. */
+  *expected(): Iterable<{ name: string; remainingMs: number }> {
+    const nowMs = this.clock.monotonicMs()
+    for (const [name, untilMs] of this.#expected)
+      if (untilMs > nowMs) yield { name, remainingMs: untilMs - nowMs }
   }
 
   /** Records that another node has yet to report its handlers. Until the matching `endDiscovery`, a handler is expected for every name. */

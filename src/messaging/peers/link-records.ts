@@ -37,6 +37,8 @@ export const RECORD_KINDS = {
   subscriptionEnded: 15,
   /** The node is about to stop. It has reported all its registrations as removed and will offer no new ones. */
   withdrawn: 16,
+  /** The last handler for a name left before the link opened, and is expected to return. Precedes `ready`. Body: `ExpectedJson`. */
+  expected: 17,
   // Kinds from 32 up are sent by the node that uses the handlers.
   /** Body: a `Command`. */
   command: 32,
@@ -64,6 +66,13 @@ export interface RemovalJson {
   readonly name: string
   /** Whether the client was asked to reconnect, and so is expected to register again, possibly on another node. */
   readonly isMoving: boolean
+}
+
+/** The body of an `expected` record. */
+export interface ExpectedJson {
+  readonly kind: MessageKind
+  readonly name: string
+  readonly remainingMs: number
 }
 
 /** The body of a `permits` record: the number of additional permits for each kind of message. */

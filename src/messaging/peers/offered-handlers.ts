@@ -4,7 +4,13 @@ import type { ClientListener, ClientRegistry, ConnectedClient } from '../clients
 import type { CommandRouter } from '../command/command-router.js'
 import { PermitGranter } from '../flow/permit-granter.js'
 import type { QueryRouter } from '../query/query-router.js'
-import { decodeRecord, type LinkRecord, type PermitsJson, RECORD_KINDS } from './link-records.js'
+import {
+  decodeRecord,
+  type ExpectedJson,
+  type LinkRecord,
+  type PermitsJson,
+  RECORD_KINDS
+} from './link-records.js'
 import { OfferedCommandHandlers } from './offered-command-handlers.js'
 import { OfferedQueryHandlers } from './offered-query-handlers.js'
 import { OfferedStreams } from './offered-streams.js'
@@ -48,6 +54,11 @@ export class OfferedHandlers implements StreamListener, ClientListener {
     clients.addListener(this)
     this.#commandPermits.start()
     this.#queryPermits.start()
+    // A node that has just started did not see these handlers leave, and would fail their messages instead of holding them.
+    for (const { kind, awaited } of [commands.context(call.context), queries.context(call.context)]) {
+      for (const expected of awaited.expected())
+        this.#output.sendJson<ExpectedJson>(RECORD_KINDS.expected, 0, { kind, ...expected })
+    }
     this.#output.send(RECORD_KINDS.ready)
   }
 

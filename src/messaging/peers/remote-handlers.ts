@@ -4,6 +4,7 @@ import type { CommandRouter } from '../command/command-router.js'
 import type { QueryRouter } from '../query/query-router.js'
 import {
   decodeRecord,
+  type ExpectedJson,
   type HandlerJson,
   type LinkRecord,
   type PermitsJson,
@@ -110,6 +111,12 @@ export class RemoteHandlers implements NodeCallListener {
         this.#output.send(RECORD_KINDS.withdrawalAck)
         this.ports.nodeLeaving(this.node)
         break
+      case RECORD_KINDS.expected: {
+        const { kind, name, remainingMs } = parseJsonBody<ExpectedJson>(record)
+        const { context } = kind === 'command' ? this.#commands : this.#queries
+        context.awaited.expect(name, remainingMs)
+        break
+      }
       case RECORD_KINDS.ready:
         this.ports.ready()
         break

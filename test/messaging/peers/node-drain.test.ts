@@ -155,6 +155,39 @@ t.test('messages that a moving client did not receive wait until it registers on
     t.equal(awaited.waiting, 1, 'the message waits until the client registers again')
 })
 
+t.test('a node that starts while the only handlers are reconnecting', async t => {
+  /** Starts `b` after the handlers have left `a`, and sends it a command and a query `delayMs` later. */
+  const sendAfter = (delayMs: number) => {
+    const cluster = new TestCluster(['a'])
+    const a = cluster.get('a')
+    const streams = [
+      handler(a.commands, { clientId: 'worker' }),
+      new Handler(a.queries, { clientId: 'worker' })
+    ]
+    a.clients.markMoving('worker')
+    for (const { stream } of streams) stream.close('left')
+    cluster.clock.advance(6000)
+    const b = cluster.start('b').messaging
+    cluster.network.settle()
+    cluster.clock.advance(delayMs)
+    const [responses, caller] = [new CommandResponses(), new Caller()]
+    b.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+    b.queries.query('default', queryRequest({ id: 'q1' }), caller)
+    return { b, responses, caller }
+  }
+
+  t.test('holds their messages until they register again', async t => {
+    const { b } = sendAfter(3999)
+    t.same(handler(b.commands).out.commandIds(), ['c1'])
+    t.match(new Handler(b.queries).queries, [{ messageIdentifier: 'q1' }])
+  })
+
+  t.test('expects them no longer than the node that they left', async t => {
+    const { responses, caller } = sendAfter(4000)
+    t.same([responses.codes, caller.results], [['AXONIQ-4000'], ['AXONIQ-5000']])
+  })
+})
+
 t.test('a stopping node still serves a client that had already been directed to it', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const a = cluster.get('a')
