@@ -169,17 +169,20 @@ export class Checkpointer {
     })
   }
 
+  /** Stops the timer and waits for the work in progress, so that the next `run` writes a new checkpoint instead of joining an older one. */
   async stop(): Promise<void> {
     this.#timer?.cancel()
-    await this.#mutex.idle()
+    await Promise.allSettled([this.#mutex.idle(), this.#checkpointing.current])
   }
 
   /** Writes a checkpoint, or joins the one in progress. A full disk is not an error: the next run retries the same changes. */
   run(): Promise<void> {
     return this.#checkpointing.run(() =>
-      this.runExclusive(() => this.#run()).finally(() => {
-        this.#unreleasedBytes = this.options.sequencer.replayBytes
-      })
+      this.runExclusive(() =>
+        this.#run().finally(() => {
+          this.#unreleasedBytes = this.options.sequencer.replayBytes
+        })
+      )
     )
   }
 
