@@ -80,12 +80,9 @@ export default definePlugin({
     for (const register of [registerDcb, registerStreams, registerTransformations]) register(setup)
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
     services.add(MetricsSource, () => readLimits)
+    const withLegacyNames = settings.boolean(`${PREFIX}.legacy-metrics-enabled`)
     services.add(MetricsSource, bound =>
-      eventStoreMetrics(
-        bound.get(EventStoreToken),
-        budget,
-        settings.boolean(`${PREFIX}.legacy-metrics-enabled`)
-      )
+      eventStoreMetrics(bound.get(EventStoreToken), budget, withLegacyNames)
     )
   }
 })

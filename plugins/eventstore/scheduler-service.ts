@@ -6,22 +6,16 @@ import {
   decodeMessage,
   encodeMessage,
   FieldReader,
-  type Interception,
   type Operation,
   readEmbeddedMessage,
   ServerError
 } from '../../src/wire/index.js'
-import { checkDeliverableSize } from './service-options.js'
+import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 /** Protobuf tags of `ScheduleEventRequest` and `RescheduleEventRequest`. */
 const ScheduleField = { instant: 8, event: 18 } as const
 const RescheduleField = { token: 10, instant: 16, event: 26 } as const
-
-interface SchedulerOptions {
-  readonly messageBytesMax: number
-  readonly interception?: Interception
-}
 
 /** A decoded schedule or reschedule request. `event` keeps its original bytes, so that fields unknown to this version reach readers. */
 interface ScheduleRequest {
@@ -33,7 +27,7 @@ interface ScheduleRequest {
 /** Creates the EventScheduler and DcbEventScheduler services, whose messages differ only in the event type. */
 export function schedulerService(
   eventStore: EventStore,
-  { messageBytesMax, interception }: SchedulerOptions
+  { messageBytesMax, interception }: Pick<EventServiceOptions, 'messageBytesMax' | 'interception'>
 ): GrpcService {
   const schedules = (call: ServerCall) => eventStore.get(call.context).feature(scheduleFeature)
   const accepted = (received: Buffer | undefined, kind: 'event' | 'dcbEvent', call: ServerCall): Buffer => {

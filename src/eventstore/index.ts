@@ -1,14 +1,11 @@
 export { assembleEventStore, type EventStoreOptions } from './assemble.js'
 export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkTransactionSize } from './core/append/append-limits.js'
-export { asClassicEvent, asDcbEvent } from './core/append/event-views.js'
+export { asDcbEvent } from './core/append/event-views.js'
 export { withDcbEvent, withoutTags } from './core/append/stored-event.js'
 export type { PinnedContext, PinnedSegment, PinnedState } from './core/backup/pinned-state.js'
 export { StateImport } from './core/backup/state-import.js'
-export type {
-  CheckpointCut,
-  GroupCheckpoint
-} from './core/checkpoint/checkpointer.js'
+export type { CheckpointCut, GroupCheckpoint } from './core/checkpoint/checkpointer.js'
 export { BACKUP_SUFFIX, ContextDirectories } from './core/context-directories.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
@@ -45,17 +42,14 @@ export {
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/delivery/consumer.js'
-export type { StreamApi } from './features/streams/stream-feature.js'
-export { StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
+export { type StreamApi, StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
 export { EventSelector, type StreamOptions } from './features/streams/stream-options.js'
 export type { StreamStatus } from './features/streams/stream-status.js'
 
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
-export type {
-  ChangeRequest,
-  TransformationProgress
-} from './features/transformations/transformation-feature.js'
 export {
+  type ChangeRequest,
+  type TransformationProgress,
   TransformationStatistics,
   transformationFeature
 } from './features/transformations/transformation-feature.js'

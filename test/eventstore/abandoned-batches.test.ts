@@ -20,7 +20,7 @@ class UnreadableStore extends MemoryKeyValueStore {
 t.test('a read error leaves no batch open', async t => {
   const store = new UnreadableStore()
   await store.open()
-  await t.rejects(purgeRange(store, Buffer.of(1), Buffer.of(2)), /EIO/)
+  await t.rejects(purgeRange(store, { gte: Buffer.of(1), lt: Buffer.of(2) }), /EIO/)
   await t.rejects(SegmentManifest.create(store, 1, []), /EIO/)
   t.equal(store.batches, 0)
 })

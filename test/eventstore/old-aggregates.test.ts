@@ -69,7 +69,7 @@ class Trial {
     await this.member.close()
     await this.#store.open()
     for (const kind of [KeyKind.aggregateRun, KeyKind.highestSequence, KeyKind.extentMarker, KeyKind.extent])
-      await purgeRange(this.#store, Buffer.of(kind), Buffer.of(kind + 1))
+      await purgeRange(this.#store, { gte: Buffer.of(kind), lt: Buffer.of(kind + 1) })
     await this.#store.close()
     await this.open()
   }

@@ -6,13 +6,11 @@ import { SequenceCheck } from '../../src/eventstore/features/aggregates/sequence
 t.test('a lagging node applies all committed entries before rejecting a sequence number', async t => {
   const highest = new Map([['order', 7]])
   let barriers = 0
-  const check = new SequenceCheck({
-    index: () => indexOf(highest),
-    caughtUp: async () => {
-      barriers++
-      highest.set('order', 8)
-    }
-  })
+  const caughtUp = async () => {
+    barriers++
+    highest.set('order', 8)
+  }
+  const check = new SequenceCheck({ caughtUp }, () => indexOf(highest))
   const reserved = await check.reserve(scanOf('order', 9))
   t.equal(barriers, 1)
   check.release(reserved, false)
@@ -22,19 +20,15 @@ t.test('a lagging node applies all committed entries before rejecting a sequence
 })
 
 t.test('consecutive sequence numbers are reserved without waiting', t => {
-  const check = new SequenceCheck({
-    index: () => indexOf(new Map([['order', 0]])),
-    caughtUp: () => t.fail('asked') as never
-  })
+  const caughtUp = () => t.fail('asked') as never
+  const check = new SequenceCheck({ caughtUp }, () => indexOf(new Map([['order', 0]])))
   for (const first of [1, 2, 3]) t.notOk(check.reserve(scanOf('order', first)) instanceof Promise)
   t.end()
 })
 
 t.test('if the node cannot catch up, the client receives that error instead of a conflict', async t => {
-  const check = new SequenceCheck({
-    index: () => indexOf(new Map([['order', 7]])),
-    caughtUp: () => Promise.reject(new Error('no leader'))
-  })
+  const caughtUp = () => Promise.reject(new Error('no leader'))
+  const check = new SequenceCheck({ caughtUp }, () => indexOf(new Map([['order', 7]])))
   await t.rejects(Promise.resolve(check.reserve(scanOf('order', 9))), { message: 'no leader' })
 })
 

@@ -33,10 +33,10 @@ t.test('the store changes only at a checkpoint, which writes all pending changes
   const overlay = new StateOverlay(store)
   overlay.put(bucket, bytes('a'), bytes('1'))
   t.equal(await store.get(bytes('bucketa')), undefined)
-  t.equal(overlay.isDirty, true)
+  t.ok(overlay.bytes > 0)
   await checkpoint(overlay, store)
   t.same(await store.get(bytes('bucketa')), bytes('1'))
-  t.equal(overlay.isDirty, false)
+  t.equal(overlay.bytes, 0)
   t.equal(overlay.bytes, 0)
 })
 

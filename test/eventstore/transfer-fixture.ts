@@ -311,7 +311,7 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
     ],
     first: store.firstToken(),
     last: store.lastToken(),
-    due: await store.feature(scheduleFeature).upcoming(10_000),
+    due: await store.state.stateOf(scheduleFeature).stored.due(Number.MAX_SAFE_INTEGER, 10_000),
     counts: [store.feature(snapshotFeature).count, store.feature(scheduleFeature).count]
   }
 }

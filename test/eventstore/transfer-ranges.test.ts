@@ -1,5 +1,6 @@
 import t from 'tap'
 import { contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
+import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
 import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/core/transfer/chunks.js'
 import { absoluteKey, KeySpaceScan, relativeKey } from '../../src/eventstore/core/transfer/key-space-scan.js'
 import {
@@ -27,7 +28,7 @@ t.test(
       const [source, target] = [await openStore(), await openStore()]
       for (const space of NEIGHBOURS) await change(target, space, random, 3)
       const neighbours = await Promise.all(NEIGHBOURS.map(space => dump(target, space)))
-      const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
+      const staging = createStaging(target)
       await change(target, TO, random, 20)
       await change(source, FROM, random, 200)
       for (let attempt = random.below(5); attempt >= 0; attempt--) {
@@ -106,7 +107,7 @@ t.test('a walk sees a snapshot of the keys from when it started, and nothing aft
   const walk = new KeySpaceScan(store, SCHEMA.keyKinds, FROM)
   await change(store, FROM, random, 100)
   const target = await openStore()
-  const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
+  const staging = createStaging(target)
   await transfer(walk, staging, Number.POSITIVE_INFINITY)
   t.equal(await dump(target, TO), before)
   await t.rejects(async () => {
@@ -159,3 +160,9 @@ t.test('the number and size of the ranges in a response are bounded', async t =>
   const long = ranges.map(range => ({ ...range, end: Buffer.alloc(60_000) }))
   t.ok(encodeInventory({ segments: [1], ranges: long }).length < 4 * 1024 * 1024)
 })
+
+function createStaging(store: MemoryKeyValueStore): StateStaging {
+  return new StateStaging(store, SCHEMA.keyKinds, TO, keySpace =>
+    purgeKeySpaces(store, SCHEMA.keyKinds, [keySpace])
+  )
+}

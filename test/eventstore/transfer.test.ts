@@ -236,7 +236,9 @@ t.test('scheduled events of the new state are published when they are due', asyn
   const joined = await Member.open(options)
   await transferState(leader, joined)
   t.same(
-    (await joined.store.feature(scheduleFeature).upcoming(9)).map(due => due.token),
+    (await joined.store.state.stateOf(scheduleFeature).stored.due(Number.MAX_SAFE_INTEGER, 9)).map(
+      due => due.token
+    ),
     [token]
   )
   for (let i = 0; i < 20; i++) await new Promise(resolve => setImmediate(resolve))

@@ -148,11 +148,8 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
     call,
     { ...options, isEndless: true },
     async function* (request) {
-      for await (const batch of reads.stream(
-        reads.decodeSelection(request),
-        controller,
-        `an application (${call.peer})`
-      ))
+      const selection = reads.decodeSelection(request)
+      for await (const batch of reads.stream(selection, controller, `an application (${call.peer})`))
         yield 'until' in batch ? batch : encodeSequenced(batch, SourceField.event)
     }
   )

@@ -11,7 +11,7 @@ import { FlowControlledStream } from '../flow-controlled-stream.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
-const EMPTY = Buffer.alloc(0)
+const EMPTY: Buffer = Buffer.alloc(0)
 
 /** Returns the gRPC methods of the DcbSnapshotStore service. */
 export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
@@ -78,7 +78,6 @@ async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
 /** Protobuf tags in dcb.proto. All snapshot requests use the same fields for the key and for up to two numbers. */
 const RequestField = { key: 10, second: 16, third: 24, snapshot: 34 } as const
 const ResponseField = { key: 10, sequence: 16, snapshot: 26 } as const
-const NOTHING: Buffer = Buffer.alloc(0)
 
 /** Any DcbSnapshotStore request. The meaning of the two numeric fields depends on the RPC. */
 export interface SnapshotRequest {
@@ -92,7 +91,7 @@ export interface SnapshotRequest {
 
 /** Decodes a snapshot request by hand. The generated codecs would round sequences above 2^53 and drop unknown snapshot fields. */
 export function readSnapshotRequest(message: Buffer): SnapshotRequest {
-  const request = { key: NOTHING, second: 0n, third: 0n, snapshot: NOTHING }
+  const request = { key: EMPTY, second: 0n, third: 0n, snapshot: EMPTY }
   const reader = new FieldReader(message)
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === RequestField.key) request.key = reader.view()

@@ -65,7 +65,7 @@ export class OpenStreamCall implements StreamListener {
     if (initializationProperties === undefined) await streams.ready()
     else await streams.create(streamId, initializationProperties)
     if (this.#isClosed) return
-    this.#consumer = streams.join(streamId, clientId, {
+    this.#consumer = streams.deliveries.join(streamId, clientId, {
       send: signal => this.#writer.write(signal),
       hasCapacityFor: bytes => this.#writer.hasCapacityFor(bytes),
       end: error => this.#end(error)

@@ -73,10 +73,10 @@ export function streamService(
       })
     ],
     async leave(timeoutMs) {
-      const all = eventStore.stores().map(store => store.feature(streamFeature))
+      const all = eventStore.stores().map(store => store.feature(streamFeature).deliveries)
       const limit = { clock, timeoutMs: Math.min(REVOKE_TIMEOUT_MS, timeoutMs / 2) }
-      await withTimeout(limit, () => Promise.all(all.map(streams => streams.revokeAll())))
-      await withTimeout(limit, () => Promise.all(all.map(streams => streams.flush())))
+      await withTimeout(limit, () => Promise.all(all.map(deliveries => deliveries.revokeAll())))
+      await withTimeout(limit, () => Promise.all(all.map(deliveries => deliveries.flush())))
     },
     drain: () => eventStore.endStreams()
   }

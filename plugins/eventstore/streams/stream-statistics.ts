@@ -8,7 +8,7 @@ import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel
 /** Yields the persistent stream metrics of a context. Only the leader reports them, so that each series appears once per cluster. */
 export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const streams = store.feature(streamFeature)
-  const { isLeader, stats: counts } = streams
+  const { isLeader, counts } = streams.deliveries
   const statuses = isLeader ? streams.statuses() : []
   if (statuses.length === 0) return
   yield gauge('myelin.streams.defined', 'Persistent streams', statuses.length, tags)
@@ -58,7 +58,7 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
   let segmentBudget = SEGMENTS_MAX
   for (const store of stores) {
     const calls = store.feature(streamFeature)
-    if (!calls.isLeader) continue
+    if (!calls.deliveries.isLeader) continue
     for (const { id, name, policy, parameters, filter, clients, segments } of calls.statuses()) {
       if (streams.length === STREAMS_MAX) return streams
       segmentBudget -= segments.length

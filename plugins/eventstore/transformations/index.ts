@@ -15,12 +15,8 @@ const PREFIX = 'myelin.transformation'
 const ROWS_MAX = 10
 
 /** Registers the gRPC service, metrics and dashboard statistics of transformations. */
-export function registerTransformations({
-  services,
-  settings,
-  serviceOptions,
-  addContextMetrics
-}: FeatureSetup): void {
+export function registerTransformations(setup: FeatureSetup): void {
+  const { services, settings, serviceOptions, addContextMetrics } = setup
   const isEnabled = settings.boolean('axoniq.axonserver.event-transformation.enabled')
   services.add(GrpcService, bound =>
     transformationService(bound.get(EventStoreToken), { ...serviceOptions(bound), isEnabled })

@@ -18,22 +18,19 @@ import {
   decodeMessage,
   encodeMessage,
   GrpcStatus,
-  type Interception,
   type Operation,
   readEmbeddedMessage,
   ServerError
 } from '../../../src/wire/index.js'
-import { checkDeliverableSize } from '../service-options.js'
+import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 import { ChangeStream } from './change-stream.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
 /** Field numbers of `TransformRequest.replace_event` and `TransformedEvent.event` in event.proto. */
 const Field = { replaceEvent: 3, event: 2 } as const
 
-interface TransformationOptions {
+interface TransformationOptions extends Pick<EventServiceOptions, 'messageBytesMax' | 'interception'> {
   readonly isEnabled: boolean
-  readonly messageBytesMax: number
-  readonly interception?: Interception
 }
 
 /** Creates the gRPC service EventTransformationService. */

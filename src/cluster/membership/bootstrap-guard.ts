@@ -79,7 +79,7 @@ export class BootstrapGuard {
    */
   async findCluster({ peers, mayTakeOver }: BootstrapPolicy): Promise<PeerAddress | undefined> {
     const states = await Promise.all(peers.map(peer => this.#probe(peer)))
-    const [label] = mayTakeOver ? [] : await this.options.eventStore.files.readLabels()
+    const [label] = mayTakeOver ? [] : await this.options.eventStore.directories.readLabels()
     const member = this.#caller?.address ?? peers.find((_, i) => states[i] === 'member')
     if (member !== undefined) return member
     const unconfirmed = peers

@@ -4,7 +4,7 @@ import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { KnownContext } from './replica-facts.js'
 
 export interface UnclaimedDirectoriesOptions {
-  readonly eventStore: Pick<EventStore, 'files'>
+  readonly eventStore: Pick<EventStore, 'directories'>
   readonly clock: Clock
   /** Called when a background rescan has found a label or changed `unreadable`. */
   readonly changed: () => void
@@ -68,7 +68,7 @@ export class UnclaimedDirectories {
 
   async #read(isSelected: (directory: string) => boolean) {
     const unreadable = new Map<string, string>()
-    const labels = await this.options.eventStore.files.readLabels(isSelected, (directory, error) =>
+    const labels = await this.options.eventStore.directories.readLabels(isSelected, (directory, error) =>
       unreadable.set(directory, reasonOf(error))
     )
     for (const label of labels) {

@@ -6,8 +6,7 @@ import type { ContextOptions } from './event-store-options.js'
 import type { AppendResult, FeatureState, MemberServices, StateCore, Transaction } from './feature.js'
 import type { FeatureInstances, FeatureSet } from './feature-set.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
-import { addTransaction, type IndexedSegments } from './index/index-loading.js'
-import { openIndexedSegments } from './index/indexed-segments.js'
+import { addTransaction, type IndexedSegments, openIndexedSegments } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
 import { searchToken } from './read/token-search.js'
@@ -59,21 +58,17 @@ export class ContextState implements StateCore {
   ): Promise<ContextState> {
     const keySpace = checkpoint?.keySpace ?? firstKeySpace(options.contextId)
     const manifest = await SegmentManifest.read(options, keySpace, checkpoint?.segments.segment ?? 0)
-    const context = new ContextState(
-      options,
-      features,
-      await openIndexedSegments(
-        {
-          ...options,
-          deletedBefore: features.firstToken(checkpoint),
-          manifest: manifest.entries,
-          quarantineFile: path => quarantineFiles(options, 'unclaimed', [path])
-        },
-        checkpoint?.segments,
-        keySpace
-      ),
-      manifest
+    const events = await openIndexedSegments(
+      {
+        ...options,
+        deletedBefore: features.firstToken(checkpoint),
+        manifest: manifest.entries,
+        quarantineFile: path => quarantineFiles(options, 'unclaimed', [path])
+      },
+      checkpoint?.segments,
+      keySpace
     )
+    const context = new ContextState(options, features, events, manifest)
     try {
       await manifest.update(context.segments).catch((error: unknown) => {
         // The entries will be written by the next startup, repair or transformation.

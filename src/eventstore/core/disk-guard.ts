@@ -1,10 +1,7 @@
-import { type Clock, type Logger, reasonOf, SingleFlight, type Timer } from '../../kernel/index.js'
-import type { FileSystem } from '../../storage/index.js'
+import { reasonOf, SingleFlight, type Timer } from '../../kernel/index.js'
+import type { CorePorts } from './event-store-options.js'
 
-export interface DiskGuardOptions {
-  readonly fs: FileSystem
-  readonly clock: Clock
-  readonly log: Logger
+export interface DiskGuardOptions extends Pick<CorePorts, 'fs' | 'clock' | 'log'> {
   readonly directories: readonly string[]
   /** Free space, in bytes, below which writes are rejected (myelin.storage.free-bytes-min). */
   readonly freeBytesMin: number

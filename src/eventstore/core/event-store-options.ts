@@ -20,6 +20,7 @@ export interface CoreOptions {
   readonly extentBytes?: number
   readonly readCacheBytesMax: number
   readonly index?: IndexMemoryOptions
+  /** Number of applied but unwritten bytes above which the apply loop waits for the disk. */
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
   readonly tracker: TrackerOptions
@@ -85,6 +86,9 @@ export interface ContextDefinition {
   readonly resumeAt?: GroupPosition
 }
 
+/** Identifies a context. The group distinguishes it from an earlier context with the same name. */
+export type ContextName = Pick<ContextDefinition, 'name' | 'group'>
+
 /** The configuration and dependencies of one context's state and features. A state transfer does not change them. */
 export interface ContextOptions extends CoreOptions, CorePorts, ContextDefinition {
   /** Path of the directory that holds the context's event files. */
@@ -95,6 +99,9 @@ export interface ContextOptions extends CoreOptions, CorePorts, ContextDefinitio
   readonly indexMemory: IndexMemory
   readonly readOffloaded?: OffloadedReader | undefined
   readonly tail: TailNotifier
-  /** Called after an I/O error that leaves the event files in an unknown state. The context then stops on this node. */
+  /**
+   * Called after an I/O error in the context's directory, even while it is opening or closing, and when a received state is corrupt. The
+   * context must then be closed, and may be reopened.
+   */
   readonly onStorageFailure: (error: unknown) => void
 }

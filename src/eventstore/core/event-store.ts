@@ -17,12 +17,20 @@ import { Checkpointer, type GroupCheckpoint } from './checkpoint/checkpointer.js
 import { ContextDirectories } from './context-directories.js'
 import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
-import type { ContextDefinition, CoreOptions, CorePorts, EventStorePorts } from './event-store-options.js'
+import type {
+  ContextDefinition,
+  ContextName,
+  ContextOptions,
+  CoreOptions,
+  CorePorts,
+  EventStorePorts
+} from './event-store-options.js'
 import type { FeatureSet } from './feature-set.js'
 import { IndexMemory } from './index/index-memory.js'
 import { IntegrityManager } from './integrity/integrity-manager.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
+import { TailNotifier } from './read/tail-notifier.js'
 import {
   claimUnknownDirectory,
   missingDirectoryMessage,
@@ -31,6 +39,7 @@ import {
 import { checkLogIdentity } from './recovery/log-identity.js'
 import { ContextRemoval } from './removal/context-removal.js'
 import { Quarantine, quarantineFiles } from './removal/quarantine.js'
+import { QuarantineReader } from './removal/quarantined-events.js'
 import { ReplicaFiles } from './removal/replica-files.js'
 import { ResidueEraser } from './removal/residue-eraser.js'
 import { SpareSegments } from './removal/spare-segments.js'
@@ -50,9 +59,11 @@ export class EventStore {
   readonly indexMemory: IndexMemory
   /** Reads offloaded segments from other nodes. The cluster layer sets it before opening any context. */
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
+  readonly directories: ContextDirectories
   readonly preserved: PreservedStores
   readonly integrity: IntegrityManager
   readonly quarantine: Quarantine
+  readonly quarantineReader: QuarantineReader
   readonly spare: SpareSegments
   /** Manages the files of replicas that are not running. */
   readonly files: ReplicaFiles
@@ -65,7 +76,6 @@ export class EventStore {
   readonly #open = new Map<string, RunningContext>()
   readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
-  readonly #directories: ContextDirectories
   readonly #purger: KeySpacePurger
 
   constructor(
@@ -93,30 +103,17 @@ export class EventStore {
       directories: [options.directory, ...Object.values(options.otherDirectories)],
       freeBytesMin: options.freeBytesMin
     })
-    this.#directories = new ContextDirectories({
-      ...options,
-      fs: ports.fs,
-      usedPaths: options.usedPaths ?? []
-    })
-    this.preserved = new PreservedStores({
-      ...ports,
-      directories: this.#directories,
-      checkpointer: this.checkpointer,
-      suffix: options.suffix
-    })
-    const { checkpointer, preserved } = this
+    this.directories = new ContextDirectories({ usedPaths: [], ...options, fs: ports.fs })
     this.quarantine = new Quarantine({ ...ports, directory: options.directory, suffix: options.suffix })
-    const shared = {
-      ...ports,
-      suffix: options.suffix,
-      directories: this.#directories,
-      quarantine: this.quarantine
-    }
+    const { checkpointer, directories, quarantine } = this
+    const shared = { ...ports, suffix: options.suffix, checkpointer, directories, quarantine }
+    this.preserved = new PreservedStores(shared)
+    this.quarantineReader = new QuarantineReader(shared)
     this.spare = new SpareSegments({
       ...shared,
       inUse: context => this.#open.get(context)?.state.options.directory
     })
-    this.files = new ReplicaFiles({ ...shared, checkpointer, preserved })
+    this.files = new ReplicaFiles({ ...shared, preserved: this.preserved })
     this.integrity = new IntegrityManager({
       ...options,
       ports,
@@ -133,7 +130,6 @@ export class EventStore {
       unavailable: this.unavailable,
       purger: this.#purger,
       running: definition => this.#running(definition),
-      hasFailed: definition => this.hasFailed(definition),
       hasState: group => this.#hasState(group),
       openContext: (definition, replaying) => this.#openContext(definition, replaying),
       closeContext: (definition, stopGroup) => this.closeContext(definition, stopGroup)
@@ -152,11 +148,11 @@ export class EventStore {
 
   /** Opens the log, and verifies that it belongs to the state store. */
   async openLog(): Promise<readonly OpenedGroup[]> {
-    const { sequencer, store, log } = this.ports
-    const { otherDirectories } = this.options
+    const { sequencer } = this.ports
     const opened = await sequencer.open(this.checkpointer.positions())
     const { recoveredLog } = sequencer
-    if (recoveredLog !== undefined) await checkLogIdentity({ store, recoveredLog, otherDirectories, log })
+    if (recoveredLog !== undefined)
+      await checkLogIdentity(recoveredLog, this.ports, this.options.otherDirectories)
     return opened
   }
 
@@ -173,12 +169,8 @@ export class EventStore {
     assert(!this.#open.has(definition.name), 'an earlier context with the same name must be closed first')
     if (corruption !== undefined) return this.unavailable.markCorrupt(definition, corruption)
     try {
-      const { fs, sequencer } = this.ports
-      const storage = { fs, sequencer, checkpointer: this.checkpointer, directories: this.#directories }
-      await claimUnknownDirectory(definition, {
-        ...storage,
-        takeOverUnknown: this.options.takeOverUnknown ?? false
-      })
+      const { checkpointer, directories } = this
+      await claimUnknownDirectory(definition, { ...this.options, ...this.ports, checkpointer, directories })
       const isNew = !this.#hasState(definition.group)
       if (isNew) await this.files.labelIfEmpty(definition)
       const context = await this.#openContext(definition)
@@ -198,7 +190,7 @@ export class EventStore {
   }
 
   /** Returns whether an I/O error has stopped the context and it has not been reopened successfully since. */
-  hasFailed(context: Pick<ContextDefinition, 'name' | 'group'>): boolean {
+  hasFailed(context: ContextName): boolean {
     return this.unavailable.is('failed', context)
   }
 
@@ -284,7 +276,7 @@ export class EventStore {
   }
 
   /** Returns the store of a context, or undefined if the context is not open or has failed on this node. */
-  find(context: Pick<ContextDefinition, 'name' | 'group'>): ContextStore | undefined {
+  find(context: ContextName): ContextStore | undefined {
     return this.hasFailed(context) ? undefined : this.#running(context)?.store
   }
 
@@ -358,33 +350,37 @@ export class EventStore {
   }
 
   async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
-    const options = {
-      definition,
-      ...(await this.#directories.inspect(definition.directory)),
-      store: this.options,
-      features: this.features,
-      ports,
+    const { directory, isEmpty, hasOtherFiles } = await this.directories.inspect(definition.directory)
+    if (isEmpty) requireNoEvents(definition.name, directory, this.durableRange(definition.group))
+    if (isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
+      throw new StorageCorruptionError(missingDirectoryMessage(directory))
+    if (this.hasFailed(definition)) await probeWrites(ports.fs, directory)
+    if (hasOtherFiles) await this.preserved.restoreLog(directory, definition)
+    const context: ContextOptions = {
+      ...this.options,
+      ...ports,
+      ...definition,
+      directory,
       cache: this.cache,
       indexMemory: this.indexMemory,
-      checkpointer: this.checkpointer,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
+      onStorageFailure: error => this.#fail(definition, error),
+      tail: new TailNotifier(ports.clock)
+    }
+    return RunningContext.open(context, {
+      definition,
+      hasOtherFiles,
+      features: this.features,
+      checkpointer: this.checkpointer,
       integrity: this.integrity,
       isCopying: () => this.#isCopying,
       refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
-      purge: (keySpace: number) => this.#purger.purge(keySpace),
-      onStorageFailure: (error: unknown) => this.#fail(definition, error)
-    }
-    if (options.isEmpty)
-      requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
-    if (options.isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
-      throw new StorageCorruptionError(missingDirectoryMessage(options.directory))
-    if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
-    if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
-    return RunningContext.open(options, this.checkpointer.newest(definition.group))
+      purge: this.#purger.purge
+    })
   }
 
   /** Also compares the group, because a newer context may already have the name of one that is being removed. */
-  #running({ name, group }: Pick<ContextDefinition, 'name' | 'group'>): RunningContext | undefined {
+  #running({ name, group }: ContextName): RunningContext | undefined {
     const open = this.#open.get(name)
     return open?.group === group ? open : undefined
   }

@@ -111,7 +111,7 @@ export interface FeatureState<Saved = undefined> {
   close?(): Promise<void>
 }
 
-/** The services that the core provides to a feature's state. Consumers should `Pick` only the members that they use. */
+/** The services that the core provides to a feature's state. */
 export interface StateCore {
   readonly options: ContextOptions
   readonly segments: EventSegments
@@ -134,7 +134,7 @@ export interface StateCore {
   tokenAt(instantMs: number): Promise<number>
 }
 
-/** The services that the core provides to a feature's API. Consumers should `Pick` only the members that they use. */
+/** The services that the core provides to a feature's API. */
 export interface StoreCore {
   readonly name: string
   readonly options: ContextOptions

@@ -1,26 +1,23 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../../consensus/index.js'
 import { sleep } from '../../kernel/index.js'
 import {
-  type OffloadedReader,
-  type ReadCache,
   StorageCorruptionError,
   StorageFullError,
   StorageIoError,
   UnreadableSegmentError
 } from '../../storage/index.js'
-import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
+import type { Checkpointer } from './checkpoint/checkpointer.js'
+import { LOG_START } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
 import { ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
-import type { ContextDefinition, CoreOptions, CorePorts } from './event-store-options.js'
+import type { ContextDefinition, ContextOptions } from './event-store-options.js'
 import type { LeaderWork, MemberServices } from './feature.js'
 import type { FeatureSet } from './feature-set.js'
-import type { IndexMemory } from './index/index-memory.js'
 import type { IntegrityManager } from './integrity/integrity-manager.js'
 import { OpenReplicaFiles } from './integrity/open-replica-files.js'
 import { PreservedState } from './preserved/preserved-state.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
-import { TailNotifier } from './read/tail-notifier.js'
 import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
 import { otherKeySpace } from './state/keys.js'
 import type { ContextCheckpoint } from './state-schema.js'
@@ -31,28 +28,15 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
   readonly features: FeatureSet
   readonly integrity: IntegrityManager
   readonly definition: ContextDefinition
-  /** Directory of the context's event files. */
-  readonly directory: string
   /** Whether the directory holds more than segments and a label. */
   readonly hasOtherFiles: boolean
-  readonly store: CoreOptions
-  readonly ports: CorePorts
-  readonly cache: ReadCache
-  readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
-  readonly readOffloaded: OffloadedReader | undefined
   /** Returns the reason why writes to all contexts are currently rejected, or undefined if they are accepted. */
   readonly refuseWrites: () => string | undefined
-  /**
-   * Called after an I/O error in the context's directory, even while it is opening or closing, and when a received state is corrupt. The
-   * context must then be closed, and may be reopened.
-   */
-  readonly onStorageFailure: (error: unknown) => void
   /** Deletes the keys of a previous state. Purges are batched across contexts, so that startup opens few iterators. */
   readonly purge: (keySpace: number) => Promise<void>
 }
 
-const START: GroupPosition = { index: 0, term: 0 }
 const REPAIR_POLL_MS = 1000
 
 /** The state machine of an open context. It connects the replicated state to the log, checkpoints, state transfers and clients. */
@@ -76,69 +60,39 @@ export class RunningContext implements StateMachine {
     state: ContextState,
     restored: GroupPosition | undefined
   ) {
-    const { definition, ports, store, checkpointer, features } = options
+    const { definition, checkpointer, features } = options
     this.featureVersionMax = features.featureVersionMax
-    this.transfer = new ContextTransfer(this, { checkpointer, purge: options.purge, ...ports, ...store })
-    this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
+    this.transfer = new ContextTransfer(this, options)
+    this.#participant = new ContextParticipant(definition.group, state, restored)
     this.store = new ContextStore(state, () => this.#writeRefusal)
     this.files = new OpenReplicaFiles(definition, this.store, checkpointer)
   }
 
   /** Opens the state as of the last checkpoint, and replays the log entries after it. */
-  static async open(
-    options: RunningContextOptions,
-    restored: GroupCheckpoint | undefined
-  ): Promise<RunningContext> {
-    const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer, features } = options
-    const location = { ...ports, directory, suffix: store.suffix }
+  static async open(config: ContextOptions, options: RunningContextOptions): Promise<RunningContext> {
+    const { definition, hasOtherFiles, checkpointer, features } = options
+    const restored = checkpointer.newest(definition.group)
     const received = restored?.payload as ContextCheckpoint | undefined
-    if (received?.installed !== undefined) await finishInstall(location, received)
-    else if (hasOtherFiles) await removeStagingDirectories(location)
-    const { otherDirectories, takeOverUnknown = false } = store
+    if (received?.installed !== undefined) await finishInstall(config, received)
+    else if (hasOtherFiles) await removeStagingDirectories(config)
     const resumed = definition.resumeAt && { position: definition.resumeAt, payload: received }
     const checkpoint =
-      resumed ??
-      (await recoverUncheckpointedEvents(
-        {
-          definition,
-          ...ports,
-          location,
-          checkpointer,
-          features,
-          otherDirectories,
-          takeOverUnknown
-        },
-        restored
-      ))
+      resumed ?? (await recoverUncheckpointedEvents({ ...config, checkpointer, features }, restored))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
-    const state = await ContextState.open(
-      {
-        cache,
-        ...store,
-        ...ports,
-        ...definition,
-        directory,
-        indexMemory: options.indexMemory,
-        readOffloaded: options.readOffloaded,
-        onStorageFailure: options.onStorageFailure,
-        tail: new TailNotifier(ports.clock)
-      },
-      features,
-      payload
-    )
+    const state = await ContextState.open(config, features, payload)
     const context = new RunningContext(options, state, checkpoint?.position)
     try {
-      if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
-      if (hasOtherFiles) await new PreservedState(location).remove()
-      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(location).release()
+      if (resumed !== undefined) await checkpointer.put(definition.group, resumed)
+      if (hasOtherFiles) await new PreservedState(config).remove()
+      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(config).release()
       context.#purge(otherKeySpace(state.keySpace))
       const position = checkpoint?.position ?? (await persistMembership(options, state))
-      await ports.sequencer.start(definition.group, context, position)
+      await config.sequencer.start(definition.group, context, position)
     } catch (error) {
       await context.close()
       const { cause } = error as Error
       if (!(cause instanceof UnreadableSegmentError)) throw error
-      ports.sequencer.halt?.(definition.group)
+      config.sequencer.halt?.(definition.group)
       throw cause
     }
     checkpointer.add(context.#participant)
@@ -209,8 +163,8 @@ export class RunningContext implements StateMachine {
       replaced(old)
       // Reopening the context completes the install once there is space, and triggers the repair of corrupt files.
       if ([StorageCorruptionError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
-        this.options.onStorageFailure(error)
-      else this.options.ports.onFatal(error)
+        this.state.options.onStorageFailure(error)
+      else this.state.options.onFatal(error)
       throw error
     }
     this.#startWork()
@@ -240,10 +194,10 @@ export class RunningContext implements StateMachine {
   }
 
   get #writeRefusal(): string | undefined {
-    const { refuseWrites, store } = this.options
+    const { isBehind, options } = this.state
     return (
-      refuseWrites() ??
-      (this.state.isBehind ? `The disk that holds ${store.directory} is full. Free up disk space` : undefined)
+      this.options.refuseWrites() ??
+      (isBehind ? `The disk that holds ${options.directory} is full. Free up disk space` : undefined)
     )
   }
 
@@ -253,10 +207,10 @@ export class RunningContext implements StateMachine {
    */
   async #recoverFromFailedPrepare(data: Buffer, error: unknown): Promise<void> {
     const isRunning = () => this.#phase === 'running'
-    if (error instanceof StorageIoError && isRunning()) this.options.onStorageFailure(error)
+    if (error instanceof StorageIoError && isRunning()) this.state.options.onStorageFailure(error)
     if (!(error instanceof StorageCorruptionError) || !isRunning() || this.files.corrupt.length === 0)
       throw error
-    const { clock, log } = this.options.ports
+    const { clock, log } = this.state.options
     log.warn(
       { context: this.store.name, error },
       'replica cannot apply log entries until a corrupt event is repaired'
@@ -306,7 +260,7 @@ export class RunningContext implements StateMachine {
     } catch (error) {
       this.#participant.release()
       if (!(error instanceof StorageFullError) && error !== segments.failure)
-        this.options.ports.onFatal(error)
+        this.state.options.onFatal(error)
       throw error
     }
   }
@@ -322,7 +276,7 @@ export class RunningContext implements StateMachine {
     this.#purging = this.options
       .purge(keySpace)
       .catch((error: unknown) =>
-        this.options.ports.log.warn(
+        this.state.options.log.warn(
           { context: this.store.name, error },
           'failed to delete the keys of a previous state; will retry at the next startup'
         )
@@ -340,8 +294,8 @@ async function persistMembership(
   state: ContextState
 ): Promise<GroupPosition> {
   const { group, membership } = definition
-  if (membership === undefined) return START
-  const position = { ...START, membership }
-  await checkpointer.put(group, { position, payload: state.save() }, [])
+  if (membership === undefined) return LOG_START
+  const position = { ...LOG_START, membership }
+  await checkpointer.put(group, { position, payload: state.save() })
   return position
 }

@@ -1,8 +1,6 @@
 import { type Logger, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ContextDefinition } from './event-store-options.js'
-
-type ContextName = Pick<ContextDefinition, 'name' | 'group'>
+import type { ContextName } from './event-store-options.js'
 
 interface Outage {
   readonly group: number
@@ -14,10 +12,7 @@ interface Outage {
   readonly reason: string
 }
 
-/**
- * Tracks the contexts that this node stores but does not serve, and why. The group distinguishes a context from an earlier one with the
- * same name.
- */
+/** Tracks the contexts that this node stores but does not serve, and why. */
 export class UnavailableContexts {
   /** Number of times that an I/O error has stopped a context since startup. Failed attempts to reopen it are not counted. */
   failureCount = 0

@@ -1,11 +1,11 @@
 import t from 'tap'
+import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
 import {
   AggregateEntry,
   encodeAppendEntry
 } from '../../../src/eventstore/features/aggregates/append-entry.js'
 import {
   aggregateFeature,
-  asClassicEvent,
   asDcbEvent,
   type ContextStore,
   dcbFeature,

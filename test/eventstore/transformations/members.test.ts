@@ -60,7 +60,7 @@ t.test('indexes find events that have moved twice, even after being rebuilt from
   t.same(filesWithSecret(diskOf(leader)).length, 1, 'only later events contain the secret')
   await leader.close()
   const { store } = leader.options
-  await purgeRange(store, Buffer.of(KeyKind.extentMarker), Buffer.of(KeyKind.extentMarker + 1))
+  await purgeRange(store, { gte: Buffer.of(KeyKind.extentMarker), lt: Buffer.of(KeyKind.extentMarker + 1) })
   t.same(await wrongTokens((await openMember(leader.options)).store, before), [])
 })
 

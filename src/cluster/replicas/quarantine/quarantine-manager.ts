@@ -147,8 +147,8 @@ export class QuarantineManager {
         `A context or a restored store named ${context} already exists. Nothing was changed: choose a different name`
       )
     return this.#locked(progress, async () => {
-      const { nextToken, ...store } = await eventStore.files
-        .restoreQuarantined(progress.entry, context)
+      const { nextToken, ...store } = await eventStore.quarantineReader
+        .restore(progress.entry, context)
         .catch((error: unknown) => {
           if (!(error instanceof StorageCorruptionError)) throw error
           throw new ServerError(
@@ -224,7 +224,7 @@ export class QuarantineManager {
     // Retention may reclaim files from the entry, and an operator may add some.
     const files = await eventStore.quarantine.eventFiles(progress.entry.directory)
     if (!isDeepStrictEqual(files, progress.events?.files))
-      progress.events = { files, ...(await eventStore.files.quarantinedEvents(progress.entry)) }
+      progress.events = { files, ...(await eventStore.quarantineReader.findEvents(progress.entry)) }
     return progress.events!
   }
 
@@ -309,7 +309,7 @@ export class QuarantineManager {
       if ('refusal' in response) {
         // Placeholders are rare, so the files are scanned for them only on demand.
         if ('isPlaceholder' in response && request.placeholders === undefined) {
-          const placeholders = await this.options.eventStore.files.quarantinedPlaceholders(entry, request)
+          const placeholders = await this.options.eventStore.quarantineReader.findPlaceholders(entry, request)
           return this.#collect(entry, nodes, { ...request, placeholders })
         }
         reasons.push(

@@ -1,22 +1,17 @@
 import assert from 'node:assert'
 import type { GroupPosition } from '../../../consensus/index.js'
-import {
-  batched,
-  type Clock,
-  type Logger,
-  Mutex,
-  SingleFlight,
-  type Timer,
-  yieldToEventLoop
-} from '../../../kernel/index.js'
+import { batched, Mutex, SingleFlight, type Timer, yieldToEventLoop } from '../../../kernel/index.js'
 import {
   type CheckpointChain,
   type KeyValueBatch,
-  type KeyValueStore,
   StorageFullError,
   StorageIoError
 } from '../../../storage/index.js'
-import type { Sequencer } from '../ports.js'
+import type { CorePorts } from '../event-store-options.js'
+import type { KeyChange } from '../state/keys.js'
+
+/** The position of a group that has applied nothing. */
+export const LOG_START: GroupPosition = { index: 0, term: 0 }
 
 /** A consistent cut of a group's state, taken between two log entries. */
 export interface CheckpointCut {
@@ -26,7 +21,7 @@ export interface CheckpointCut {
   readonly payload: unknown
   /** Fsyncs the files that the payload refers to. The participant itself must report any `StorageIoError` that this rejects with. */
   sync(): Promise<void>
-  changes(): Iterable<(batch: KeyValueBatch) => void>
+  changes(): Iterable<KeyChange>
   /** Called once the checkpoint is durable. */
   done(): void
 }
@@ -48,32 +43,19 @@ export interface GroupCheckpoint {
 interface Replacement {
   readonly group: number
   readonly checkpoint: GroupCheckpoint
-  readonly changes: Iterable<(batch: KeyValueBatch) => void>
+  readonly changes: Iterable<KeyChange>
   /** Evaluated just before the write. If it returns false, the replacement is skipped. */
   readonly shouldWrite?: () => boolean
 }
 
-interface RemovalPayload {
-  readonly isBeingRemoved: true
-}
+const REMOVAL_PAYLOAD = { isBeingRemoved: true }
 
-export interface CheckpointerOptions {
-  readonly store: KeyValueStore
+export interface CheckpointerOptions
+  extends Pick<CorePorts, 'store' | 'sequencer' | 'clock' | 'log' | 'onFatal'> {
   readonly chain: CheckpointChain
-  readonly sequencer: Sequencer
-  readonly clock: Clock
-  readonly log: Logger
   readonly intervalMs: number
   /** Log growth, in bytes, that triggers an early checkpoint. This bounds the recovery time after a crash. */
   readonly replayBytesMax: number
-  readonly onFatal: (error: unknown) => void
-}
-
-export interface CheckpointStats {
-  checkpoints: number
-  failures: number
-  lastDurationMs: number
-  lastChanges: number
 }
 
 const SLICE_MS = 2
@@ -86,7 +68,7 @@ const ADVANCE_RUNS_MAX = 3
  * for a checkpoint.
  */
 export class Checkpointer {
-  readonly stats: CheckpointStats = { checkpoints: 0, failures: 0, lastDurationMs: 0, lastChanges: 0 }
+  readonly stats = { checkpoints: 0, failures: 0, lastDurationMs: 0 }
   readonly #participants = new Map<number, CheckpointParticipant>()
   /** The latest checkpoint of each group. A group that is not running carries its entry over to the next checkpoint. */
   readonly #groups = new Map<number, GroupCheckpoint>()
@@ -135,16 +117,17 @@ export class Checkpointer {
   /** Durably marks a group as being removed. If the node crashes before `remove`, the removal is completed at the next startup. */
   async beginRemoval(group: number): Promise<void> {
     this.#participants.delete(group)
-    const position = this.newest(group)?.position ?? { index: 0, term: 0 }
-    const payload: RemovalPayload = { isBeingRemoved: true }
-    await this.put(group, { position, payload }, []).catch((error: unknown) => {
+    const position = this.newest(group)?.position ?? LOG_START
+    await this.put(group, { position, payload: REMOVAL_PAYLOAD }).catch((error: unknown) => {
       // On a full disk, continue without the marker, because the removal frees space.
       if (!(error instanceof StorageFullError)) throw error
     })
   }
 
   isBeingRemoved(group: number): boolean {
-    return (this.newest(group)?.payload as Partial<RemovalPayload> | undefined)?.isBeingRemoved === true
+    return (
+      (this.newest(group)?.payload as Partial<typeof REMOVAL_PAYLOAD> | undefined)?.isBeingRemoved === true
+    )
   }
 
   /** Forgets a group, so that the next checkpoint omits it. */
@@ -221,11 +204,7 @@ export class Checkpointer {
   }
 
   /** Like `replace`, but for a group that is not running. Writes `changes` in the same batch. */
-  put(
-    group: number,
-    checkpoint: GroupCheckpoint,
-    changes: Iterable<(batch: KeyValueBatch) => void>
-  ): Promise<void> {
+  put(group: number, checkpoint: GroupCheckpoint, changes: Iterable<KeyChange> = []): Promise<void> {
     return this.#replace({ group, checkpoint, changes })
   }
 
@@ -285,7 +264,7 @@ export class Checkpointer {
   async #write(cuts: readonly [group: number, cut: CheckpointCut][]): Promise<void> {
     const batch = this.options.store.batch()
     try {
-      this.stats.lastChanges = await this.#collect(cuts, batch)
+      await this.#collect(cuts, batch)
     } catch (error) {
       batch.discard()
       throw error
@@ -320,7 +299,7 @@ export class Checkpointer {
    * Adds the changes to the batch in short time slices. A full segment produces hundreds of thousands of index entries, and client calls
    * must not wait for all of them.
    */
-  async #collect(cuts: readonly [number, CheckpointCut][], batch: KeyValueBatch): Promise<number> {
+  async #collect(cuts: readonly [number, CheckpointCut][], batch: KeyValueBatch): Promise<void> {
     let changes = 0
     let sliceEndsMs = this.options.clock.monotonicMs() + SLICE_MS
     for (const [, cut] of cuts) {
@@ -332,7 +311,6 @@ export class Checkpointer {
         }
       }
     }
-    return changes
   }
 }
 

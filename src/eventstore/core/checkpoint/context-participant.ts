@@ -1,9 +1,8 @@
 import type { GroupPosition } from '../../../consensus/index.js'
-import { encodeExtent, type SegmentExtent } from '../../../storage/index.js'
+import { encodeExtent } from '../../../storage/index.js'
 import type { ContextState } from '../context-state.js'
 import { indexChanges } from '../index/index-changes.js'
-import type { Sequencer } from '../ports.js'
-import { contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
+import { KeyKind, tokenKey } from '../state/keys.js'
 import type { CheckpointCut, CheckpointParticipant } from './checkpointer.js'
 
 /** Contributes a context to checkpoints: its changed keys, the indexes of completed extents, and the length of the active segment. */
@@ -14,7 +13,6 @@ export class ContextParticipant implements CheckpointParticipant {
   constructor(
     readonly group: number,
     private state: ContextState,
-    private readonly sequencer: Sequencer,
     restored: GroupPosition | undefined
   ) {
     this.#lastIndex = restored?.index ?? 0
@@ -36,13 +34,14 @@ export class ContextParticipant implements CheckpointParticipant {
   }
 
   cut(): CheckpointCut | undefined {
-    const position = this.sequencer.applied(this.group)
+    const { sequencer } = this.state.options
+    const position = sequencer.applied(this.group)
     const pending = [...this.state.index.pending]
     // After a replacement, the sequencer may still report the position of the old state.
     if (this.#held || position.index < this.#lastIndex) return undefined
     if (position.index === this.#lastIndex && pending.length === 0) return undefined
     // Wait until the bootstrap entries are on disk. After a crash, a checkpoint without a log would look like a lost journal.
-    if (this.#lastIndex === 0 && this.sequencer.isBootstrapPending?.(this.group)) return undefined
+    if (this.#lastIndex === 0 && sequencer.isBootstrapPending?.(this.group)) return undefined
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
     // Only the extents of the active segment are stored here. A sealed segment has this data in its footer.
@@ -64,23 +63,18 @@ export class ContextParticipant implements CheckpointParticipant {
           yield* indexChanges(keySpace, complete)
           const metadata = extents.get(complete.extent)
           if (metadata !== undefined)
-            yield batch => batch.put(extentKey(keySpace, metadata), encodeExtent(metadata))
+            yield batch =>
+              batch.put(tokenKey(KeyKind.extent, keySpace, metadata.firstToken), encodeExtent(metadata))
         }
       },
       done: () => {
         this.#lastIndex = position.index
         overlay.dropFrozen()
         manifest?.done()
-        for (const { extent, timestampMaxMs, timePoints } of pending) {
-          times.addStored({ extent, timestampMaxMs, timePoints })
-        }
+        for (const complete of pending) times.addStored(complete)
         index.markWritten(pending.length)
         state.checkpointed(payload)
       }
     }
   }
-}
-
-function extentKey(keySpace: number, { firstToken }: SegmentExtent): Buffer {
-  return Buffer.concat([contextBucket(KeyKind.extent, keySpace), encodeOrdered(firstToken)])
 }

@@ -92,10 +92,7 @@ export class ExtentIndex {
 }
 
 /** Encodes a run for the state store as varints: the first sequence number, the count, then the deltas between positions. */
-export function encodeRun(run: {
-  readonly firstSequence: number
-  readonly positions: readonly number[]
-}): Buffer {
+export function encodeRun(run: Pick<AggregateRun, 'firstSequence' | 'positions'>): Buffer {
   const bytes: number[] = []
   pushVarint(bytes, run.firstSequence)
   pushVarint(bytes, run.positions.length)

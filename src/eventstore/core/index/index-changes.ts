@@ -1,13 +1,18 @@
-import type { KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
-import { aggregateBucket, contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
+import type { KeyValueStore } from '../../../storage/index.js'
+import {
+  aggregateBucket,
+  contextBucket,
+  encodeOrdered,
+  type KeyChange,
+  KeyKind,
+  tokenKey
+} from '../state/keys.js'
 import { type ExtentIndex, encodeMarker, encodeRun } from './extent-index.js'
-
-type Change = (batch: KeyValueBatch) => void
 
 /**
  * Yields the writes that persist the index of a completed extent. The marker comes last, because an index without one counts as missing.
  */
-export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable<Change> {
+export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
   yield* runChanges(keySpace, complete)
   yield markerChange(keySpace, complete)
 }
@@ -32,7 +37,7 @@ export async function writeIndexes(
   await markers.write({ sync: true })
 }
 
-function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<Change> {
+function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
   const extent = encodeOrdered(complete.extent)
   const highest = contextBucket(KeyKind.highestSequence, keySpace)
   for (const [aggregateId, run] of complete.runs()) {
@@ -45,7 +50,7 @@ function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<Change> 
   }
 }
 
-function markerChange(keySpace: number, complete: ExtentIndex): Change {
-  const key = Buffer.concat([contextBucket(KeyKind.extentMarker, keySpace), encodeOrdered(complete.extent)])
+function markerChange(keySpace: number, complete: ExtentIndex): KeyChange {
+  const key = tokenKey(KeyKind.extentMarker, keySpace, complete.extent)
   return batch => batch.put(key, encodeMarker(complete))
 }

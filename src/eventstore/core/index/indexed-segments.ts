@@ -1,24 +1,30 @@
 import {
+  decodeExtent,
   EventSegments,
   type EventSegmentsOptions,
   EXTENT_BYTES,
   type KeyValueStore,
+  RECORD_HEADER_BYTES,
+  type RecordLocation,
   type SegmentCheckpoint,
   type SegmentExtent,
-  StorageCorruptionError
+  StorageCorruptionError,
+  UnreadableSegmentError
 } from '../../../storage/index.js'
-import { scanFrames } from '../append/transaction-scan.js'
+import { scanFrames, type TransactionScan } from '../append/transaction-scan.js'
+import { BUCKET_BYTES, bucketRange, decodeOrdered, KeyKind } from '../state/keys.js'
 import { AggregateIndex } from './aggregate-index.js'
-import { ExtentIndex, type ExtentMarker, NO_TIMESTAMP } from './extent-index.js'
-import {
-  addTransaction,
-  type IndexedSegments,
-  readExtents,
-  readMarkers,
-  rebuildMissingIndexes
-} from './index-loading.js'
+import { decodeMarker, ExtentIndex, type ExtentMarker, NO_TIMESTAMP } from './extent-index.js'
+import { writeIndexes } from './index-changes.js'
 import type { IndexMemory } from './index-memory.js'
 import { TimeIndex } from './time-index.js'
+
+/** A context's event segments together with their aggregate and time indexes. */
+export interface IndexedSegments {
+  readonly segments: EventSegments
+  readonly index: AggregateIndex
+  readonly times: TimeIndex
+}
 
 /** Maximum number of aggregates in each per-context cache. */
 export const CACHED_AGGREGATES_MAX = 100_000
@@ -100,4 +106,88 @@ async function requireLeadingSegments(
   throw new StorageCorruptionError(
     `Event segments are missing: the files start at token ${firstToken}, but events were stored from token ${Math.max(first.extent, deletedBefore)}. Stop this node and restore the files under axoniq.axonserver.event.storage from a backup, or from another node of this context`
   )
+}
+
+/** Indexes the next transaction, and starts a new extent index wherever the segment file starts a new extent. */
+export function addTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
+  if (at.extent !== index.active.extent) index.roll(at.extent, at.segment)
+  addEvents(index, scan, at)
+}
+
+/**
+ * Rebuilds the indexes that are missing from the state store by scanning the sealed segments that have no marker. Each index is written as
+ * soon as it is built, because all indexes of a large context would not fit in memory or in one checkpoint.
+ */
+async function rebuildMissingIndexes(
+  { index, segments, times }: IndexedSegments,
+  store: KeyValueStore,
+  keySpace: number
+): Promise<void> {
+  const indexed = times.lastExtent ?? -1
+  for (const { segment } of segments.sealed()) {
+    if (segment <= indexed) continue
+    const extents = await indexSegment(segments, segment, times.timestampMaxMs).catch((error: unknown) => {
+      const expected = segments.summaries().find(summary => summary.segment === segment)
+      const isRepairable = expected !== undefined && !segments.retention.isOffloaded(segment)
+      throw error instanceof StorageCorruptionError && isRepairable
+        ? new UnreadableSegmentError(expected, error)
+        : error
+    })
+    await writeIndexes(store, keySpace, extents)
+    index.markOlderStored()
+    for (const extent of extents) times.addStored(extent)
+  }
+}
+
+async function indexSegment(
+  segments: EventSegments,
+  segment: number,
+  timestampMaxBeforeMs = NO_TIMESTAMP
+): Promise<ExtentIndex[]> {
+  const extents: ExtentIndex[] = []
+  await segments.scan(segment, (record, at) => {
+    if (extents.at(-1)?.extent !== at.extent)
+      extents.push(
+        new ExtentIndex(at.extent, extents.at(-1)?.timestampMaxMs ?? timestampMaxBeforeMs, at.segment)
+      )
+    addEvents(extents.at(-1)!, scanFrames(record.events, record.count), at)
+  })
+  return extents
+}
+
+function addEvents(index: AggregateIndex | ExtentIndex, scan: TransactionScan, at: RecordLocation): void {
+  for (let i = 0; i < scan.count; i++) {
+    const offset = RECORD_HEADER_BYTES + scan.frameOffsets[i]!
+    index.add(
+      scan.aggregateIds[i],
+      scan.sequenceNumbers[i]!,
+      scan.timestampsMs[i]!,
+      at.positionOf?.(offset) ?? at.position + offset
+    )
+  }
+}
+
+/** Reads the markers of all completed extents, in token order. */
+async function readMarkers(store: KeyValueStore, keySpace: number): Promise<ExtentMarker[]> {
+  const markers: ExtentMarker[] = []
+  for await (const [key, value] of store.iterate(bucketRange(KeyKind.extentMarker, keySpace)))
+    markers.push(decodeMarker(decodeOrdered(key, BUCKET_BYTES), value))
+  return markers
+}
+
+/**
+ * Reads the stored extents of the active segment, stopping at the first invalid one. The rest of the segment is rescanned from its file.
+ */
+async function readExtents(
+  store: KeyValueStore,
+  keySpace: number,
+  segment: number
+): Promise<SegmentExtent[]> {
+  const extents: SegmentExtent[] = []
+  for await (const [, value] of store.iterate(bucketRange(KeyKind.extent, keySpace, segment))) {
+    const extent = decodeExtent(value)
+    if (extent === undefined) break
+    extents.push(extent)
+  }
+  return extents
 }

@@ -7,6 +7,7 @@ import {
   KeyKind,
   prefixEnd
 } from '../state/keys.js'
+import { listKeys } from '../state/purge.js'
 import { type AggregateRun, decodeRun } from './extent-index.js'
 import type { IndexMemory } from './index-memory.js'
 import type { CachedRuns } from './run-cache.js'
@@ -57,8 +58,7 @@ export class StoredIndex {
     const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
     const lt = prefixEnd(bucket)
     for (let gte = bucket; ; ) {
-      const keys: Buffer[] = []
-      for await (const [key] of this.options.store.iterate({ gte, lt, limit: idsPerSlice })) keys.push(key)
+      const keys = await listKeys(this.options.store, { gte, lt, limit: idsPerSlice })
       if (keys.length === 0) return
       gte = Buffer.concat([keys.at(-1)!, Buffer.of(0)])
       yield keys.map(key => key.toString('utf8', bucket.length))

@@ -112,7 +112,7 @@ export class ClosedReplicaFiles implements RepairableFiles {
       await this.options.schema.removeFiles(this.options)
       // If the node crashes before the file is patched, the file is still corrupt, and repeating the command gives the same result.
       const segments = { ...checkpoint.segments, length, recordsCrc }
-      await checkpointer.put(definition.group, { position, payload: { ...checkpoint, segments } }, [])
+      await checkpointer.put(definition.group, { position, payload: { ...checkpoint, segments } })
       return lost
     })
   }

@@ -10,7 +10,7 @@ import {
 } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
-import type { ContextDefinition, CoreOptions, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, ContextName, CoreOptions, CorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedReplicaFiles, type ClosedReplicaFilesOptions } from './closed-replica-files.js'
@@ -27,8 +27,6 @@ import {
   rebuildRetainedEvents,
   requireRepairDirectories
 } from './unverified-repair.js'
-
-type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
 export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
   readonly ports: CorePorts
@@ -231,11 +229,8 @@ export class IntegrityManager {
       const before = corruptTokens()
       const directories = await this.#listDirectories(replica, directory)
       for (const { segment } of replica.corrupt) {
-        const error = await this.repairer.attempt(
-          replica,
-          segment,
-          await this.repairSources(context, directories)
-        )
+        const sources = await this.repairSources(context, directories)
+        const error = await this.repairer.attempt(replica, segment, sources)
         if (error !== undefined) await this.#recordRepairDirectory(directory, { replica, segment, error })
       }
       return joinRanges(subtractRanges(before, corruptTokens()))
@@ -338,11 +333,8 @@ export class IntegrityManager {
     { replica, segment, error }: { replica: RepairableFiles; segment: number; error: unknown }
   ): Promise<void> {
     if (directory === undefined) return
-    const supplied = await findRecoverableRanges(
-      this.#directorySources(directory.directories),
-      replica,
-      segment
-    )
+    const sources = this.#directorySources(directory.directories)
+    const supplied = await findRecoverableRanges(sources, replica, segment)
     const { ranges = [] } = replica.corrupt.find(one => one.segment === segment) ?? {}
     if (error instanceof ForeignRecordsError && subtractRanges(ranges, supplied).length === 0) return
     await this.#repairDirectories.add(replica.definition.contextId, directory, supplied)

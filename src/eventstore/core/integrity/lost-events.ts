@@ -1,6 +1,5 @@
 import {
   type FileSystem,
-  type KeyValueStore,
   type LostFrames,
   RECORD_HEADER_BYTES,
   type RebuildOptions,
@@ -11,15 +10,14 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { scanFrames } from '../append/transaction-scan.js'
+import type { CorePorts } from '../event-store-options.js'
 import { decodeRun } from '../index/extent-index.js'
-import { BUCKET_BYTES, contextBucket, decodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
+import { BUCKET_BYTES, bucketRange, contextBucket, decodeOrdered, KeyKind } from '../state/keys.js'
 import { type LostIdentity, placeholderFrames } from './placeholders.js'
 import type { LossScope } from './repairable-files.js'
 import { subtractRanges } from './token-ranges.js'
 
-export interface LossOptions {
-  readonly fs: FileSystem
-  readonly store: KeyValueStore
+export interface LossOptions extends Pick<CorePorts, 'fs' | 'store'> {
   readonly keySpace: number
   readonly dcb?: boolean | undefined
   readonly scope: LossScope
@@ -96,8 +94,7 @@ function coversSegment({ count }: LostFrames, { segment, nextToken }: SegmentSum
  * Identifies lost events from the stored index. Returns a lookup for an aggregate's highest indexed sequence number (-1 if it has none).
  */
 async function identifyByIndex({ store, keySpace }: LossOptions, summary: SegmentSummary, losses: Loss[]) {
-  const gte = contextBucket(KeyKind.aggregateRun, keySpace)
-  for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) })) {
+  for await (const [key, value] of store.iterate(bucketRange(KeyKind.aggregateRun, keySpace))) {
     const extent = decodeOrdered(key, key.length - 8)
     if (extent < summary.segment || extent >= summary.nextToken) continue
     const aggregateId = key.toString('utf8', BUCKET_BYTES + 2, key.length - 8)
@@ -138,17 +135,11 @@ async function findGaps(
     const { aggregateIds, sequenceNumbers, frameOffsets } = scanFrames(record.events, record.count)
     for (const [i, aggregateId] of aggregateIds.entries()) {
       if (aggregateId === undefined) continue
-      const { sequenceNumber: from, position: after } = last.get(aggregateId) ?? {
-        sequenceNumber: -1,
-        position: 0
-      }
-      const now = {
-        sequenceNumber: sequenceNumbers[i]!,
-        position: at + RECORD_HEADER_BYTES + frameOffsets[i]!
-      }
-      if (now.sequenceNumber > from + 1)
-        jumps.push({ aggregateId, from, to: now.sequenceNumber, after, before: now.position })
-      last.set(aggregateId, now)
+      const { sequenceNumber: from = -1, position: after = 0 } = last.get(aggregateId) ?? {}
+      const to = sequenceNumbers[i]!
+      const position = at + RECORD_HEADER_BYTES + frameOffsets[i]!
+      if (to > from + 1) jumps.push({ aggregateId, from, to, after, before: position })
+      last.set(aggregateId, { sequenceNumber: to, position })
     }
   }).finally(() => file.close())
   const gaps: Gap[] = []

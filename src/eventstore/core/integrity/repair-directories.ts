@@ -1,6 +1,6 @@
 import type { KeyValueStore, TokenRange } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { KeyKind } from '../state/keys.js'
+import { KeyKind, writeKey } from '../state/keys.js'
 import { intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
 /** A directory, such as a backup, that an operator has given as a repair source. Stored as JSON. */
@@ -83,9 +83,7 @@ export class RepairDirectories {
   }
 
   async #save(entries: readonly Entry[]): Promise<void> {
-    const batch = this.store.batch()
-    batch.put(KEY, Buffer.from(JSON.stringify(entries), 'utf8'))
-    await batch.write({ sync: true })
+    await writeKey(this.store, KEY, Buffer.from(JSON.stringify(entries), 'utf8'), { sync: true })
     this.#entries = entries
   }
 }

@@ -1,12 +1,11 @@
-import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../../kernel/index.js'
+import { DelayedTask, Mutex, reasonOf } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
+import type { CorePorts } from '../event-store-options.js'
 import type { RepairableFiles, RepairSources } from './repairable-files.js'
 import { formatRanges } from './token-ranges.js'
 import { repairSegment } from './unverified-repair.js'
 
-export interface RepairerOptions {
-  readonly clock: Clock
-  readonly log: Logger
+export interface RepairerOptions extends Pick<CorePorts, 'clock' | 'log'> {
   /** Returns the replicas that currently have corrupt files. */
   readonly corruptReplicas: () => readonly RepairableFiles[]
   readonly findSources: (replica: RepairableFiles) => Promise<RepairSources>
@@ -136,15 +135,11 @@ export class Repairer {
       if (problem !== task.problem && !this.#nextAttempt.isStopped)
         log.warn({ ...fields, reason: problem }, 'event segment cannot be repaired yet; will retry')
       const ranges = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
-      if (
-        problem !== task.problem &&
-        error instanceof StorageCorruptionError &&
-        sources.unavailable().length === 0
-      )
-        await sources.check(ranges)
+      const noMemberHasEvents = () =>
+        error instanceof StorageCorruptionError && sources.unavailable().length === 0
+      if (problem !== task.problem && noMemberHasEvents()) await sources.check(ranges)
       task.problem = problem
-      task.isUnrecoverable =
-        error instanceof StorageCorruptionError && task.dueMs > 0 && sources.unavailable().length === 0
+      task.isUnrecoverable = task.dueMs > 0 && noMemberHasEvents()
       if (task.isUnrecoverable) release(task, false)
     }
     if (task.dueMs > 0) task.dueMs = clock.monotonicMs() + delayMs

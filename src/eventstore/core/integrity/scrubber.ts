@@ -1,13 +1,10 @@
-import { type Clock, DelayedTask, type Logger, Mutex, reasonOf, Throttle } from '../../../kernel/index.js'
-import { type KeyRange, type KeyValueStore, StorageFullError } from '../../../storage/index.js'
+import { DelayedTask, Mutex, reasonOf, Throttle } from '../../../kernel/index.js'
+import { type KeyRange, StorageFullError } from '../../../storage/index.js'
 import type { ContextStore } from '../context-store.js'
-import type { ScrubOptions } from '../event-store-options.js'
-import { KeyKind } from '../state/keys.js'
+import type { CorePorts, ScrubOptions } from '../event-store-options.js'
+import { KeyKind, writeKey } from '../state/keys.js'
 
-export interface ScrubberOptions extends ScrubOptions {
-  readonly store: KeyValueStore
-  readonly clock: Clock
-  readonly log: Logger
+export interface ScrubberOptions extends ScrubOptions, Pick<CorePorts, 'store' | 'clock' | 'log'> {
   readonly stores: () => readonly ContextStore[]
 }
 
@@ -132,10 +129,8 @@ export class Scrubber {
     const stores = this.options.stores().filter(store => this.#checked.has(store))
     const checked = new Set(stores.map(({ options }) => options.contextId))
     const all = [...corrupt, ...this.#saved.suspects.filter(([contextId]) => !checked.has(contextId))]
-    const suspects = [...new Map(all.map(suspect => [suspect.join(), suspect])).values()].slice(
-      0,
-      SUSPECTS_MAX
-    )
+    const distinct = new Map(all.map(suspect => [suspect.join(), suspect]))
+    const suspects = [...distinct.values()].slice(0, SUSPECTS_MAX)
     if (this.#phase !== 'started' || JSON.stringify(suspects) === JSON.stringify(this.#saved.suspects)) return
     this.#saved.suspects = suspects
     this.#save(true)
@@ -284,13 +279,10 @@ export class Scrubber {
 
   /** Persists the progress. If this fails, some work is merely repeated after a restart. */
   #save(sync = false): void {
-    const write = async () => {
-      const batch = this.options.store.batch()
-      batch.put(KEY, Buffer.from(JSON.stringify(this.#saved), 'utf8'))
-      await batch.write({ sync })
-    }
     this.#saves
-      .run(write)
+      .run(() =>
+        writeKey(this.options.store, KEY, Buffer.from(JSON.stringify(this.#saved), 'utf8'), { sync })
+      )
       .catch((error: unknown) => this.options.log.debug({ error }, 'failed to save scrub progress'))
   }
 }

@@ -11,7 +11,7 @@ import {
   type SegmentSummary,
   segmentFileName
 } from '../../../storage/index.js'
-import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
+import { bucketRange, KeyKind, tokenKey } from '../state/keys.js'
 import { listKeys } from '../state/purge.js'
 
 /** The state store that holds a manifest, and the event files that it describes. */
@@ -45,8 +45,7 @@ export class SegmentManifest {
   ): Promise<SegmentManifest> {
     const manifest = new SegmentManifest(location, keySpace, activeSegment)
     if (activeSegment === 0) return manifest
-    const gte = contextBucket(KeyKind.manifest, keySpace)
-    for await (const [, value] of location.store.iterate({ gte, lt: prefixEnd(gte) })) {
+    for await (const [, value] of location.store.iterate(bucketRange(KeyKind.manifest, keySpace))) {
       const summaries = JSON.parse(value.toString('utf8')) as ManifestEntry[]
       manifest.#stored.set(summaries[0]!.segment, summaries)
     }
@@ -59,8 +58,7 @@ export class SegmentManifest {
     keySpace: number,
     sealed: readonly SegmentSummary[]
   ): Promise<void> {
-    const gte = contextBucket(KeyKind.manifest, keySpace)
-    const earlier = await listKeys(store, { gte, lt: prefixEnd(gte) })
+    const earlier = await listKeys(store, bucketRange(KeyKind.manifest, keySpace))
     const batch = store.batch()
     for (const key of earlier) batch.delete(key)
     putEntries(batch, keySpace, new Map(sealed.map(one => [one.segment, [one]])))
@@ -163,7 +161,7 @@ export class SegmentManifest {
 
 function putEntries(batch: KeyValueBatch, keySpace: number, changes: Changes): void {
   for (const [segment, summaries] of changes) {
-    const key = Buffer.concat([contextBucket(KeyKind.manifest, keySpace), encodeOrdered(segment)])
+    const key = tokenKey(KeyKind.manifest, keySpace, segment)
     if (summaries.length === 0) batch.delete(key)
     else batch.put(key, Buffer.from(JSON.stringify(summaries), 'utf8'))
   }

@@ -1,10 +1,11 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import { LOG_START } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, CorePorts } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
-import { contextBucket, firstKeySpace, prefixEnd } from '../state/keys.js'
+import { bucketRange, firstKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { encodeItem } from '../transfer/chunks.js'
 import { relativeKey } from '../transfer/key-space-scan.js'
@@ -28,7 +29,7 @@ export async function writePreservedStore(
   const preserved = new PreservedState({ fs, directory: target })
   if (checkpointer.isBeingRemoved(group) || (await preserved.syncIfComplete())) return
   const newest = checkpointer.newest(group)
-  const position = newest?.position ?? { index: 0, term: 0 }
+  const position = newest?.position ?? LOG_START
   const recoveredLog = sequencer.recoveredLog!
   const last = { index: recoveredLog.lastIndex(group), term: recoveredLog.lastTerm(group) }
   const logEnd = last.index > position.index ? last : { index: position.index, term: position.term }
@@ -60,11 +61,9 @@ async function* readKeys(
   keyKinds: readonly number[],
   keySpace: number
 ): AsyncGenerator<Buffer> {
-  for (const kind of keyKinds) {
-    const gte = contextBucket(kind, keySpace)
-    for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) }))
+  for (const kind of keyKinds)
+    for await (const [key, value] of store.iterate(bucketRange(kind, keySpace)))
       yield encodeItem(relativeKey(key), value)
-  }
 }
 
 /**

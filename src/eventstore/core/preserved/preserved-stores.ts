@@ -82,14 +82,11 @@ export class PreservedStores {
     const { checkpoint, segments } = await state.manifest()
     await sequencer.recoveredLog?.reuse?.(definition.group)
     for await (const items of state.read('keys')) await importKeys(store, definition.contextId, items)
-    await SegmentManifest.create(
-      store,
-      firstKeySpace(definition.contextId),
-      segments
-        .filter(({ segment }) => segment < checkpoint.segments.segment)
-        .map(({ isDropped: _, ...summary }) => summary)
-    )
-    await checkpointer.put(definition.group, { position, payload: checkpoint }, [])
+    const sealed = segments
+      .filter(({ segment }) => segment < checkpoint.segments.segment)
+      .map(({ isDropped: _, ...summary }) => summary)
+    await SegmentManifest.create(store, firstKeySpace(definition.contextId), sealed)
+    await checkpointer.put(definition.group, { position, payload: checkpoint })
     sequencer.checkpointed(definition.group, position)
   }
 

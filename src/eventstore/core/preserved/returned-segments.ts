@@ -10,6 +10,13 @@ import { quarantineFiles, quarantineForReplica, type ReplicaDirectory } from '..
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 
+/** The location and the segments of a context's returned files. */
+export interface ReturnedFiles {
+  readonly directory: string
+  readonly segments: readonly SegmentSummary[]
+  readonly offloaded: ReadonlySet<number>
+}
+
 /**
  * The verified event files of a preserved store that a rejoining member has brought back, and whose history matches the leader's. The
  * member starts empty, like any new member, and its first state transfer reuses these files. They are kept intact until that state is
@@ -40,10 +47,7 @@ export class ReturnedSegments {
     await this.#rename(RETURNED_DIRECTORY, PRESERVED_DIRECTORY)
   }
 
-  /** Returns the directory and the segments of the returned files, or undefined if the context has none. */
-  async find(): Promise<
-    { directory: string; segments: readonly SegmentSummary[]; offloaded: ReadonlySet<number> } | undefined
-  > {
+  async find(): Promise<ReturnedFiles | undefined> {
     if (!(await this.#state.isComplete())) return undefined
     const { segments } = await this.#state.manifest()
     const offloaded = new Set(segments.filter(({ isDropped }) => isDropped).map(({ segment }) => segment))

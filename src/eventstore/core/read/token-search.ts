@@ -1,5 +1,5 @@
 import { scanStoredEvent } from '../append/stored-event.js'
-import type { IndexedSegments } from '../index/index-loading.js'
+import type { IndexedSegments } from '../index/indexed-segments.js'
 
 const EVENTS_PER_STEP = 1024
 const BYTES_PER_STEP = 1024 * 1024

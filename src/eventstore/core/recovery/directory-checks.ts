@@ -1,20 +1,16 @@
 import { dirname } from 'node:path'
-import { type FileSystem, REPLACE_ADVICE, StorageCorruptionError } from '../../../storage/index.js'
+import { REPLACE_ADVICE, StorageCorruptionError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import { LOG_START } from '../checkpoint/checkpointer.js'
 import { type ContextDirectories, directoryGeneration } from '../context-directories.js'
-import type { ContextDefinition } from '../event-store-options.js'
-import type { Sequencer } from '../ports.js'
+import type { ContextDefinition, CoreOptions, CorePorts } from '../event-store-options.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import { LABEL_FILE } from '../removal/replica-label.js'
 import { unknownEventsError } from './event-recovery.js'
 
-export interface UnknownDirectoryOptions {
-  readonly fs: FileSystem
+export interface UnknownDirectoryOptions extends CorePorts, Pick<CoreOptions, 'takeOverUnknown'> {
   readonly directories: ContextDirectories
-  readonly sequencer: Pick<Sequencer, 'recoveredLog'>
-  readonly checkpointer: Pick<Checkpointer, 'newest'>
-  /** See `CoreOptions.takeOverUnknown`. */
-  readonly takeOverUnknown?: boolean
+  readonly checkpointer: Checkpointer
 }
 
 /**
@@ -28,7 +24,7 @@ export async function claimUnknownDirectory(
 ): Promise<void> {
   const isNew = checkpointer.newest(group) === undefined && recoveredLog?.lastIndex(group) === 0
   // A member of a larger group gets its events from the leader, never from a directory that it finds on disk.
-  if (!isNew || !recoveredLog.isSingleMember({ index: 0, term: 0 })) return
+  if (!isNew || !recoveredLog.isSingleMember(LOG_START)) return
   const own = await directories.resolve(directory)
   for (const other of await directories.listGenerations(name)) {
     if (!(await directories.holdsEvents(other))) continue

@@ -1,45 +1,34 @@
 import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
-import type { Logger } from '../../../kernel/index.js'
 import {
   findUncheckpointedTransactions,
-  type KeyValueBatch,
   type KeyValueStore,
   parseSegmentFileName,
   REJOIN_ADVICE,
   REPLACE_ADVICE,
   type SegmentCheckpoint,
-  type SegmentDirectory,
   StorageCorruptionError,
   segmentFileName,
   type TransactionRecord,
   type UncheckpointedTransactions
 } from '../../../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from '../checkpoint/checkpointer.js'
+import { LOG_START } from '../checkpoint/checkpointer.js'
 import { decodeEntryHeader, encodeEntry } from '../entry.js'
-import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
+import type { ContextOptions } from '../event-store-options.js'
 import type { FeatureSet } from '../feature-set.js'
-import type { RecoveredLog, Sequencer } from '../ports.js'
-import { contextBucket, encodeOrdered, firstKeySpace, KeyKind, prefixEnd } from '../state/keys.js'
+import type { RecoveredLog } from '../ports.js'
+import { bucketRange, firstKeySpace, type KeyChange, KeyKind } from '../state/keys.js'
+import { listKeys } from '../state/purge.js'
 import { StateOverlay } from '../state/state-overlay.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { FeatureRecoveries } from './feature-recoveries.js'
 import { UncheckpointedRecords } from './uncheckpointed-records.js'
 
-export interface EventRecoveryOptions {
-  readonly definition: ContextDefinition
+export interface EventRecoveryOptions extends ContextOptions {
   readonly features: FeatureSet
-  readonly location: SegmentDirectory
-  readonly store: KeyValueStore
-  readonly sequencer: Sequencer
   readonly checkpointer: Checkpointer
-  readonly log: Logger
-  readonly otherDirectories: OtherDirectories
-  /** Whether to adopt the events of a context that neither the state store nor the log has a record of. */
-  readonly takeOverUnknown: boolean
 }
-
-const START: GroupPosition = { index: 0, term: 0 }
 
 /**
  * Reconciles the event files with the log, and returns the checkpoint to open. Opening a context truncates its event files to the
@@ -74,9 +63,9 @@ class EventRecovery {
     private readonly recoveredLog: RecoveredLog,
     private readonly restored: GroupCheckpoint | undefined
   ) {
-    this.#position = restored?.position ?? START
+    this.#position = restored?.position ?? LOG_START
     this.#payload = restored?.payload as ContextCheckpoint | undefined
-    this.#lastIndex = recoveredLog.lastIndex(this.#group)
+    this.#lastIndex = recoveredLog.lastIndex(options.group)
   }
 
   async run(): Promise<GroupCheckpoint | undefined> {
@@ -87,7 +76,7 @@ class EventRecovery {
     await this.#checkOrigin(records)
     if (later.newest.logIndex <= this.#lastIndex) {
       // Once the files are truncated, nothing else would show that these entries are committed.
-      await this.recoveredLog.markCommitted(this.#group, later.newest.logIndex)
+      await this.recoveredLog.markCommitted(this.options.group, later.newest.logIndex)
       return this.restored
     }
     this.#checkRecoverable(later, records)
@@ -97,26 +86,22 @@ class EventRecovery {
     return this.restored
   }
 
-  get #group(): number {
-    return this.options.definition.group
-  }
-
   /** Whether neither the state store nor the log has a record of the context. */
   get #isUnknown(): boolean {
     return this.restored === undefined && this.#lastIndex === 0
   }
 
   get #keySpace(): number {
-    return this.#payload?.keySpace ?? firstKeySpace(this.options.definition.contextId)
+    return this.#payload?.keySpace ?? firstKeySpace(this.options.contextId)
   }
 
   #find(visit: (record: TransactionRecord) => void): Promise<UncheckpointedTransactions | undefined> {
-    return findUncheckpointedTransactions(this.options.location, this.#from, visit)
+    return findUncheckpointedTransactions(this.options, this.#from, visit)
   }
 
   /** Finds the first segment on disk. Retention may have deleted earlier ones, which only the lost state had a record of. */
   async #firstSegment(): Promise<SegmentCheckpoint> {
-    const { fs, directory, suffix } = this.options.location
+    const { fs, directory, suffix } = this.options
     const [segment = 0] = (await fs.list(directory))
       .flatMap(name => parseSegmentFileName(name, suffix) ?? [])
       .sort((a, b) => a - b)
@@ -133,7 +118,7 @@ class EventRecovery {
   }
 
   async #isInLog({ logIndex, logTerm, storedAtMs }: TransactionRecord): Promise<boolean> {
-    for await (const { term, data } of this.recoveredLog.entries(this.#group, logIndex, logIndex))
+    for await (const { term, data } of this.recoveredLog.entries(this.options.group, logIndex, logIndex))
       return term === logTerm && decodeEntryHeader(data).storedAtMs === storedAtMs
     return false
   }
@@ -162,13 +147,13 @@ class EventRecovery {
   }
 
   #checkUnknown(records: UncheckpointedRecords): void {
-    const { definition, location, takeOverUnknown } = this.options
+    const { name, directory, takeOverUnknown } = this.options
     if (!this.recoveredLog.isSingleMember(this.#position))
       throw this.#refusal(
         'it holds events that are unknown to both the state store and the journal, and a cluster member accepts events only from the leader',
         'Stop this node, move the directory away, and restart the node; the context then continues without these events. Keep the directory, because a single node can take the events over (see docs/how-to/recover-a-data-directory.md)'
       )
-    if (!takeOverUnknown) throw unknownEventsError(location.directory, definition.name)
+    if (!takeOverUnknown) throw unknownEventsError(directory, name)
     this.#checkKind(records)
   }
 
@@ -177,10 +162,10 @@ class EventRecovery {
    * context could accept classic events, but that would be an irreversible conversion that the operator did not request.
    */
   #checkKind({ hasTags }: UncheckpointedRecords): void {
-    const { definition, location } = this.options
-    if (hasTags === undefined || hasTags === (definition.dcb === true)) return
+    const { name, directory, dcb } = this.options
+    if (hasTags === undefined || hasTags === (dcb === true)) return
     throw new StorageCorruptionError(
-      `${location.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
+      `${directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
     )
   }
 
@@ -191,9 +176,9 @@ class EventRecovery {
   }
 
   #refusal(what: string, remedy = this.#journalRemedy): StorageCorruptionError {
-    const { definition, location } = this.options
+    const { name, directory } = this.options
     return new StorageCorruptionError(
-      `Cannot open context ${definition.name} in ${location.directory}: ${what}. Nothing was changed. ${remedy}`
+      `Cannot open context ${name} in ${directory}: ${what}. Nothing was changed. ${remedy}`
     )
   }
 
@@ -203,14 +188,14 @@ class EventRecovery {
 
   /** Appends the lost transactions to the log, from which they are then replayed as usual. */
   async #restoreLog(lost: readonly TransactionRecord[]): Promise<void> {
-    const { contextId } = this.options.definition
+    const { contextId } = this.options
     const features = await this.#recoverFeatures(lost.at(-1)!.storedAtMs)
     const entries = lost.map((record): CommittedEntry => {
       const { logIndex: index, logTerm: term, storedAtMs } = record
       const { kind, body } = features.restore(record)
       return { index, term, data: encodeEntry({ kind, contextId, storedAtMs }, body) }
     })
-    await this.recoveredLog.restore(this.#group, entries)
+    await this.recoveredLog.restore(this.options.group, entries)
   }
 
   /** Advances the checkpoint to the end of the event files. Used when the log has no entries after the checkpoint. */
@@ -225,18 +210,14 @@ class EventRecovery {
     const forgotten = end.segment === from ? [] : await deleteMarkersFrom(store, this.#keySpace, from)
     const payload: ContextCheckpoint = { segments: end, ...saved, keySpace: this.#keySpace }
     const { membership } = this.#position
-    const position = {
-      index: newest.logIndex,
-      term: newest.logTerm,
-      ...(membership === undefined ? {} : { membership })
-    }
+    const position = { index: newest.logIndex, term: newest.logTerm, ...(membership && { membership }) }
     await this.#sync(later)
-    await checkpointer.put(this.#group, { position, payload }, [...changes, ...forgotten])
-    sequencer.checkpointed(this.#group, position)
+    await checkpointer.put(this.options.group, { position, payload }, [...changes, ...forgotten])
+    sequencer.checkpointed(this.options.group, position)
     this.#warn(transactions, events)
     if (firstToken > 0)
       this.options.log.warn(
-        { context: this.options.definition.name, firstToken },
+        { context: this.options.name, firstToken },
         'the event files do not start at token 0, so earlier events are now treated as deleted by retention. Their tags are unknown, so DCB reads and conditions that start before the first token will fail unless the context has event.deleted-events=ignore'
       )
     return { position, payload }
@@ -244,7 +225,8 @@ class EventRecovery {
 
   #recoverFeatures(newestAtMs: number): Promise<FeatureRecoveries> {
     const overlay = new StateOverlay(this.options.store)
-    const remaining = () => this.recoveredLog.entries(this.#group, this.#position.index + 1, this.#lastIndex)
+    const remaining = () =>
+      this.recoveredLog.entries(this.options.group, this.#position.index + 1, this.#lastIndex)
     return FeatureRecoveries.begin(
       this.options.features,
       { keySpace: this.#keySpace, overlay, remaining, newestAtMs },
@@ -254,7 +236,7 @@ class EventRecovery {
 
   /** Fsyncs the files, which may have been written without an fsync before the crash. */
   async #sync({ segments }: UncheckpointedTransactions): Promise<void> {
-    const { fs, directory, suffix } = this.options.location
+    const { fs, directory, suffix } = this.options
     for (const segment of segments) {
       const file = await fs.open(join(directory, segmentFileName(segment, suffix)), 'write')
       try {
@@ -267,15 +249,9 @@ class EventRecovery {
   }
 
   #warn(transactions: number, events: number): void {
-    const { definition, location, log } = this.options
+    const { name, directory, log } = this.options
     log.warn(
-      {
-        context: definition.name,
-        transactions,
-        events,
-        directory: location.directory,
-        journal: this.#journal
-      },
+      { context: name, transactions, events, directory, journal: this.#journal },
       'restored events from the event files that the journal had lost. Snapshots, scheduled events and other changes that were only in the journal are lost'
     )
   }
@@ -286,10 +262,7 @@ async function deleteMarkersFrom(
   store: KeyValueStore,
   keySpace: number,
   segment: number
-): Promise<((batch: KeyValueBatch) => void)[]> {
-  const bucket = contextBucket(KeyKind.extentMarker, keySpace)
-  const changes: ((batch: KeyValueBatch) => void)[] = []
-  const range = { gte: Buffer.concat([bucket, encodeOrdered(segment)]), lt: prefixEnd(bucket) }
-  for await (const [key] of store.iterate(range)) changes.push(batch => batch.delete(key))
-  return changes
+): Promise<KeyChange[]> {
+  const keys = await listKeys(store, bucketRange(KeyKind.extentMarker, keySpace, segment))
+  return keys.map(key => batch => batch.delete(key))
 }

@@ -1,7 +1,8 @@
 import assert from 'node:assert'
-import type { KeyValueBatch, TransactionRecord } from '../../../storage/index.js'
+import type { TransactionRecord } from '../../../storage/index.js'
 import type { Feature, FeatureRecovery, LostEntries, RestoredEntry } from '../feature.js'
 import type { FeatureSet } from '../feature-set.js'
+import type { KeyChange } from '../state/keys.js'
 import type { SavedFeatures } from '../state-schema.js'
 
 /** Coordinates the features during recovery, so that each can claim the lost transactions that its entries stored. */
@@ -53,9 +54,7 @@ export class FeatureRecoveries {
    * Returns the saved values and key changes for a checkpoint that includes the claimed entries. `lostBefore` is the first token in the
    * event files if the context's state was lost, and 0 otherwise.
    */
-  async finish(
-    lostBefore: number
-  ): Promise<{ saved: SavedFeatures; changes: Iterable<(batch: KeyValueBatch) => void> }> {
+  async finish(lostBefore: number): Promise<{ saved: SavedFeatures; changes: Iterable<KeyChange> }> {
     const saved = { ...this.saved }
     for (const [name, recovery] of this.#recoveries) saved[name] = await recovery.finish()
     for (const { name, recoverDeleted } of this.features)

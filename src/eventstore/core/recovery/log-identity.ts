@@ -1,27 +1,21 @@
-import type { Logger } from '../../../kernel/index.js'
-import type { KeyValueStore } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { OtherDirectories } from '../event-store-options.js'
+import type { CorePorts, OtherDirectories } from '../event-store-options.js'
 import type { RecoveredLog } from '../ports.js'
-import { KeyKind } from '../state/keys.js'
+import { KeyKind, writeKey } from '../state/keys.js'
 
 const KEY = Buffer.of(KeyKind.log)
 const NUMBER_BYTES = 4
-
-export interface LogIdentityOptions {
-  readonly store: KeyValueStore
-  readonly recoveredLog: RecoveredLog
-  readonly otherDirectories: OtherDirectories
-  readonly log: Logger
-}
 
 /**
  * Verifies that the log is the one that the state store was built from, and records its identity. Throws AXONIQ-9000 for a different log,
  * because its entries do not belong to this state. A new, empty log is accepted with a warning: the old one was lost, or was not on a
  * persistent volume.
  */
-export async function checkLogIdentity(options: LogIdentityOptions): Promise<void> {
-  const { store, recoveredLog, otherDirectories, log } = options
+export async function checkLogIdentity(
+  recoveredLog: RecoveredLog,
+  { store, log }: CorePorts,
+  otherDirectories: OtherDirectories
+): Promise<void> {
   const { identity } = recoveredLog
   const known = (await store.get(KEY))?.readUInt32BE(0)
   if (identity === 0 || identity === known) return
@@ -39,7 +33,5 @@ export async function checkLogIdentity(options: LogIdentityOptions): Promise<voi
     )
   const number = Buffer.allocUnsafe(NUMBER_BYTES)
   number.writeUInt32BE(identity, 0)
-  const batch = store.batch()
-  batch.put(KEY, number)
-  await batch.write({ sync: true })
+  await writeKey(store, KEY, number, { sync: true })
 }

@@ -10,11 +10,8 @@ export function replayOnlySequencer(recoveredLog: RecoveredLog, upTo?: number): 
     recoveredLog,
     async start(group, machine, applied) {
       machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
-      for await (const entry of recoveredLog.entries(
-        group,
-        applied.index + 1,
-        upTo ?? recoveredLog.lastIndex(group)
-      )) {
+      const lastIndex = upTo ?? recoveredLog.lastIndex(group)
+      for await (const entry of recoveredLog.entries(group, applied.index + 1, lastIndex)) {
         await machine.prepare(entry.data)
         machine.apply(entry)
         await machine.endRound()

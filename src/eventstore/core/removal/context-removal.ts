@@ -18,14 +18,10 @@ export interface ContextRemovalNeeds {
   readonly erasure: ResidueEraser
   readonly unavailable: UnavailableContexts
   readonly purger: KeySpacePurger
-  running(definition: ContextDefinition): Pick<RunningContext, 'store'> | undefined
-  hasFailed(definition: ContextDefinition): boolean
+  running(definition: ContextDefinition): RunningContext | undefined
   hasState(group: number): boolean
   /** Opens a context with the given ports, without serving it to clients. */
-  openContext(
-    definition: ContextDefinition,
-    ports: CorePorts
-  ): Promise<Pick<RunningContext, 'state' | 'close'>>
+  openContext(definition: ContextDefinition, ports: CorePorts): Promise<RunningContext>
   closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void>
 }
 
@@ -47,14 +43,10 @@ export class ContextRemoval {
   async preserveContext(definition: ContextDefinition): Promise<void> {
     await this.#halt(definition)
     await this.needs.files.requireMounted(definition)
-    if (this.needs.hasFailed(definition)) await this.#writeOutLog(definition, 0)
-    const { checkpointer, ports } = this.needs
-    await writePreservedStore(definition, {
-      ...ports,
-      ...(await this.needs.files.locate(definition)),
-      checkpointer
-    })
-    await this.#remove(definition, () => this.needs.files.keepPreserved(definition))
+    if (this.needs.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
+    const { checkpointer, ports, files } = this.needs
+    await writePreservedStore(definition, { ...ports, ...(await files.locate(definition)), checkpointer })
+    await this.#remove(definition, () => files.keepPreserved(definition))
   }
 
   /** Removes a context, and moves its data to quarantine. */
@@ -66,10 +58,8 @@ export class ContextRemoval {
       // A full disk is tolerable, because the group has every committed entry, unless this replica has been superseded.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
     })
-    await this.#remove(
-      definition,
-      await this.needs.files.prepareQuarantine(definition, { ...removal, isCertain })
-    )
+    const moveFiles = await this.needs.files.prepareQuarantine(definition, { ...removal, isCertain })
+    await this.#remove(definition, moveFiles)
   }
 
   /** Deletes the log and keys of a context that is not open and whose directory is unknown. */
@@ -85,19 +75,14 @@ export class ContextRemoval {
    */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
-    const { recoveredLog } = this.needs.ports.sequencer
-    if (
-      recoveredLog === undefined ||
-      this.needs.unavailable.is('corrupt', definition) ||
-      this.needs.checkpointer.isBeingRemoved(group)
-    )
-      return
-    if (recoveredLog.lastIndex(group) <= (this.needs.checkpointer.newest(group)?.position.index ?? 0)) return
+    const { ports, unavailable, checkpointer } = this.needs
+    const { recoveredLog } = ports.sequencer
+    if (recoveredLog === undefined) return
+    if (unavailable.is('corrupt', definition) || checkpointer.isBeingRemoved(group)) return
+    if (recoveredLog.lastIndex(group) <= (checkpointer.newest(group)?.position.index ?? 0)) return
     try {
-      const open = await this.needs.openContext(definition, {
-        ...this.needs.ports,
-        sequencer: replayOnlySequencer(recoveredLog, upTo)
-      })
+      const sequencer = replayOnlySequencer(recoveredLog, upTo)
+      const open = await this.needs.openContext(definition, { ...ports, sequencer })
       await open.state.syncEvents().finally(() => open.close())
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
@@ -126,13 +111,12 @@ export class ContextRemoval {
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
+    const { sequencer } = this.needs.ports
     // Erase the residue even if the context still exists elsewhere. It may be deleted later, while this node is not in the cluster and
     // cannot be notified.
     await this.needs.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.needs.running(definition)?.store.closeStreams()
-      await this.needs.closeContext(definition, async () =>
-        this.needs.ports.sequencer.halt?.(definition.group)
-      )
+      await this.needs.closeContext(definition, async () => sequencer.halt?.(definition.group))
       await this.needs.files.returnUnused(definition)
       await this.#removeState(definition, disposeOfFiles)
     })

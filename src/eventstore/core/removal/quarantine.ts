@@ -1,13 +1,7 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
-import type { Clock, Logger } from '../../../kernel/index.js'
-import {
-  type Evidence,
-  type FileSystem,
-  openIfExists,
-  parseSegmentFileName,
-  removeSegments
-} from '../../../storage/index.js'
+import { type Evidence, openIfExists, parseSegmentFileName, removeSegments } from '../../../storage/index.js'
+import type { ContextDefinition, CorePorts } from '../event-store-options.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
@@ -58,13 +52,10 @@ export interface QuarantineEntry extends QuarantineNote {
   readonly isComplete: boolean
 }
 
-export interface QuarantineOptions {
-  readonly fs: FileSystem
+export interface QuarantineOptions extends Pick<CorePorts, 'fs' | 'clock' | 'log'> {
   /** Root directory of the event storage. */
   readonly directory: string
   readonly suffix: string
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 /**
@@ -89,10 +80,7 @@ export class Quarantine {
   }
 
   /** Lists the entries that hold, or may hold, events of this context. */
-  async listForContext(context: {
-    readonly name: string
-    readonly contextId: number
-  }): Promise<QuarantineEntry[]> {
+  async listForContext(context: Pick<ContextDefinition, 'name' | 'contextId'>): Promise<QuarantineEntry[]> {
     return (await this.list()).filter(
       entry => entry.context === context.name && (entry.contextId ?? context.contextId) === context.contextId
     )
@@ -214,12 +202,8 @@ export class Quarantine {
   async #readSibling(name: string): Promise<QuarantineEntry> {
     const directory = join(this.options.directory, name)
     const id = name.slice(SIBLING_PREFIX.length)
-    const {
-      cluster,
-      contextId,
-      member,
-      name: context = id.split('.')[0]!
-    } = (await readMovedLabel({ ...this.options, directory })) ?? {}
+    const label = await readMovedLabel({ ...this.options, directory })
+    const { cluster, contextId, member, name: context = id.split('.')[0]! } = label ?? {}
     const reason = id.split('.').at(-1) as QuarantineReason
     return { reason, context, cluster, contextId, member, id, directory, atMs: 0, isComplete: true }
   }
@@ -250,15 +234,8 @@ export async function quarantineFiles(
 ): Promise<void> {
   if (files.length === 0) return
   const stem = basename(replica.directory)
-  const {
-    cluster,
-    contextId,
-    member,
-    name = stem.replace(/^context\./, '').split('.')[0]!
-  } = (await readLabel(replica)) ?? {}
-  await quarantineForReplica(replica).admit(
-    `${stem}.${reason}`,
-    { reason, context: name, cluster, contextId, member },
-    files
-  )
+  const { cluster, contextId, member, name } = (await readLabel(replica)) ?? {}
+  const context = name ?? stem.replace(/^context\./, '').split('.')[0]!
+  const note = { reason, context, cluster, contextId, member }
+  await quarantineForReplica(replica).admit(`${stem}.${reason}`, note, files)
 }

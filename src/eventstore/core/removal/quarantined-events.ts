@@ -1,6 +1,5 @@
 import { basename, dirname } from 'node:path'
 import {
-  type FileSystem,
   findUncheckpointedTransactions,
   isStubFile,
   LocalRecordSource,
@@ -8,9 +7,13 @@ import {
   parseSegmentFileName,
   readIntactEvents,
   StorageCorruptionError,
+  type TokenRange,
   type TransactionStamp
 } from '../../../storage/index.js'
 import { hasClassicEvents } from '../append/transaction-scan.js'
+import { LOG_START } from '../checkpoint/checkpointer.js'
+import type { ContextDirectories } from '../context-directories.js'
+import type { CorePorts } from '../event-store-options.js'
 import { findPlaceholderTokens } from '../integrity/placeholders.js'
 import { joinRanges } from '../integrity/token-ranges.js'
 import { BACKUP_CONTEXT_ID, PreservedState } from '../preserved/preserved-state.js'
@@ -32,106 +35,92 @@ export interface QuarantinedEvents {
   readonly corruptFile?: string
 }
 
-interface Storage {
-  readonly fs: FileSystem
+export interface QuarantineReaderOptions extends Pick<CorePorts, 'fs'> {
   readonly suffix: string
   readonly quarantine: Quarantine
+  readonly directories: ContextDirectories
 }
 
 const START = { segment: 0, length: 0, nextToken: 0 }
 
-/** Determines which events an entry holds. It scans the newest non-empty file in full, but reads only the last bytes of the others. */
-export async function findQuarantinedEvents(
-  { directory }: QuarantineEntry,
-  { fs, suffix, quarantine }: Storage
-): Promise<QuarantinedEvents> {
-  const ranges: QuarantinedRange[] = []
-  let last: TransactionStamp | undefined
-  let to = 0
-  for (const path of (await quarantine.eventFiles(directory)).reverse()) {
-    const from = parseSegmentFileName(basename(path), suffix)!
-    const isStub = await isStubFile(fs, path)
-    if (!isStub && last === undefined) {
-      const start = { segment: from, length: 0, nextToken: from }
-      const found = await findUncheckpointedTransactions(
-        { fs, directory, suffix },
-        start,
-        ({ events: _, ...stamp }) => {
+/** Inspects and restores the events in quarantine entries. */
+export class QuarantineReader {
+  constructor(private readonly options: QuarantineReaderOptions) {}
+
+  /** Determines which events an entry holds. It scans the newest non-empty file in full, but reads only the last bytes of the others. */
+  async findEvents({ directory }: QuarantineEntry): Promise<QuarantinedEvents> {
+    const { fs, suffix, quarantine } = this.options
+    const location = { fs, directory, suffix }
+    const ranges: QuarantinedRange[] = []
+    let last: TransactionStamp | undefined
+    let to = 0
+    for (const path of (await quarantine.eventFiles(directory)).reverse()) {
+      const from = parseSegmentFileName(basename(path), suffix)!
+      const isStub = await isStubFile(fs, path)
+      if (!isStub && last === undefined) {
+        const start = { segment: from, length: 0, nextToken: from }
+        const found = await findUncheckpointedTransactions(location, start, ({ events: _, ...stamp }) => {
           last = stamp
-        }
-      )
-      if (found?.gap !== undefined) return { ranges: [], last: undefined, corruptFile: path }
-      to = found?.end.nextToken ?? from
+        })
+        if (found?.gap !== undefined) return { ranges: [], last: undefined, corruptFile: path }
+        to = found?.end.nextToken ?? from
+      }
+      if (!isStub && to > from) ranges.unshift({ from, to })
+      to = from
     }
-    if (!isStub && to > from) ranges.unshift({ from, to })
-    to = from
+    return { ranges, last }
   }
-  return { ranges, last }
-}
 
-/** Returns the token ranges of the placeholders within one of an entry's ranges. Reads the whole file. */
-export async function findPlaceholders(
-  { directory }: QuarantineEntry,
-  { from, to }: QuarantinedRange,
-  { fs, suffix }: Storage
-) {
-  const tokens: number[][] = []
-  for await (const run of readIntactEvents(LocalRecordSource.inDirectory(fs, directory, [suffix]), [
-    from,
-    to
-  ]))
-    tokens.push(findPlaceholderTokens(run))
-  return joinRanges(tokens.flat().map(token => [token, token + 1]))
-}
+  /** Returns the token ranges of the placeholders within one of an entry's ranges. Reads the whole file. */
+  async findPlaceholders(
+    { directory }: QuarantineEntry,
+    { from, to }: QuarantinedRange
+  ): Promise<TokenRange[]> {
+    const source = LocalRecordSource.inDirectory(this.options.fs, directory, [this.options.suffix])
+    const tokens: number[][] = []
+    for await (const run of readIntactEvents(source, [from, to])) tokens.push(findPlaceholderTokens(run))
+    return joinRanges(tokens.flat().map(token => [token, token + 1]))
+  }
 
-/**
- * Verifies an entry, and moves it to `target` as a preserved store that a new context can start from. Throws a StorageCorruptionError, and
- * leaves the entry in quarantine, if a file is corrupt or missing.
- */
-export async function restoreQuarantined(
-  entry: QuarantineEntry,
-  target: string,
-  storage: Storage
-): Promise<{ readonly dcb: boolean; readonly nextToken: number; readonly hasState: boolean }> {
-  const { fs, suffix, quarantine } = storage
-  const location = { fs, directory: entry.directory, suffix }
-  const state = new PreservedState(location)
-  if (!(await state.isComplete())) await describeBareFiles(entry, storage)
-  const { segments, checkpoint, dcb, logEnd } = await state.manifest()
-  await state.verify()
-  await new OfflineSegments(location).verify(segments, checkpoint.segments)
-  await state.reassign(BACKUP_CONTEXT_ID)
-  await fs.removeIfEmpty(target)
-  await fs.rename(entry.directory, target)
-  await fs.syncDirectory(dirname(target))
-  await fs.syncDirectory(dirname(entry.directory))
-  await quarantine.removeNote(target)
-  return { dcb, nextToken: segments.at(-1)!.nextToken, hasState: logEnd.index > 0 }
-}
+  /**
+   * Verifies an entry, and turns it into the preserved store that the next context named `name` starts from. Throws a
+   * StorageCorruptionError, and leaves the entry in quarantine, if a file is corrupt or missing.
+   */
+  async restore(
+    entry: QuarantineEntry,
+    name: string
+  ): Promise<{ readonly dcb: boolean; readonly nextToken: number; readonly hasState: boolean }> {
+    const { fs, suffix, quarantine, directories } = this.options
+    const target = directories.restoreTarget(name)
+    const location = { fs, directory: entry.directory, suffix }
+    const state = new PreservedState(location)
+    if (!(await state.isComplete())) await this.#describeBareFiles(entry)
+    const { segments, checkpoint, dcb, logEnd } = await state.manifest()
+    await state.verify()
+    await new OfflineSegments(location).verify(segments, checkpoint.segments)
+    await state.reassign(BACKUP_CONTEXT_ID)
+    await fs.removeIfEmpty(target)
+    await fs.rename(entry.directory, target)
+    await fs.syncDirectory(dirname(target))
+    await fs.syncDirectory(dirname(entry.directory))
+    await quarantine.removeNote(target)
+    return { dcb, nextToken: segments.at(-1)!.nextToken, hasState: logEnd.index > 0 }
+  }
 
-/** Writes an empty checkpoint for event files that have no state. Opening the store then recovers all events from the files. */
-async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Promise<void> {
-  const location = { ...storage, directory: entry.directory }
-  let dcb = false
-  const found = await findUncheckpointedTransactions(location, START, ({ events }) => {
-    dcb ||= !hasClassicEvents(events)
-  })
-  const { ranges } = await findQuarantinedEvents(entry, storage)
-  if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
-    throw new StorageCorruptionError(
-      `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot be restored with a gap in its events`
-    )
-  const position = { index: 0, term: 0 }
-  const segments = await new OfflineSegments(location).describe(START)
-  await new PreservedState(location).write(
-    {
-      contextId: BACKUP_CONTEXT_ID,
-      dcb,
-      position,
-      checkpoint: { segments: START },
-      logEnd: position,
-      segments
-    },
-    {}
-  )
+  /** Writes an empty checkpoint for event files that have no state. Opening the store then recovers all events from the files. */
+  async #describeBareFiles(entry: QuarantineEntry): Promise<void> {
+    const location = { ...this.options, directory: entry.directory }
+    let dcb = false
+    const found = await findUncheckpointedTransactions(location, START, ({ events }) => {
+      dcb ||= !hasClassicEvents(events)
+    })
+    const { ranges } = await this.findEvents(entry)
+    if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
+      throw new StorageCorruptionError(
+        `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot be restored with a gap in its events`
+      )
+    const segments = await new OfflineSegments(location).describe(START)
+    const empty = { position: LOG_START, logEnd: LOG_START, checkpoint: { segments: START } }
+    await new PreservedState(location).write({ contextId: BACKUP_CONTEXT_ID, dcb, ...empty, segments }, {})
+  }
 }

@@ -19,14 +19,7 @@ import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelQueue } from './label-queue.js'
-import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
-import {
-  findPlaceholders,
-  findQuarantinedEvents,
-  type QuarantinedEvents,
-  type QuarantinedRange,
-  restoreQuarantined
-} from './quarantined-events.js'
+import type { Quarantine, QuarantineNote, ReplicaDirectory } from './quarantine.js'
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
 import { RESTORED_DIRECTORY } from './spare-segments.js'
 
@@ -54,13 +47,6 @@ export class ReplicaFiles {
     return { ...this.options, directory: await this.options.directories.resolve(directory) }
   }
 
-  /** See `ContextDirectories.labels`. */
-  readLabels(
-    ...args: Parameters<ContextDirectories['readLabels']>
-  ): ReturnType<ContextDirectories['readLabels']> {
-    return this.options.directories.readLabels(...args)
-  }
-
   /** Returns whether a replica's directory is missing or empty, for example because its volume is not mounted. */
   async isMissing({ directory }: ContextDefinition): Promise<boolean> {
     return (await this.options.directories.inspect(directory)).isEmpty
@@ -79,36 +65,14 @@ export class ReplicaFiles {
 
   /** Returns the newest transaction that a closed replica's files hold beyond its checkpoint, or undefined if there is none. */
   async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
-    const checkpoint = this.options.checkpointer.newest(definition.group)?.payload as
-      | ContextCheckpoint
-      | undefined
+    const { checkpointer } = this.options
+    const checkpoint = checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined
+    const replica = await this.locate(definition)
     let newest: TransactionStamp | undefined
-    await findUncheckpointedTransactions(
-      await this.locate(definition),
-      checkpoint?.segments,
-      ({ events: _, ...stamp }) => {
-        newest = stamp
-      }
-    )
+    await findUncheckpointedTransactions(replica, checkpoint?.segments, ({ events: _, ...stamp }) => {
+      newest = stamp
+    })
     return newest
-  }
-
-  /** Determines which events a quarantine entry holds. */
-  quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
-    return findQuarantinedEvents(entry, this.options)
-  }
-
-  /** See `findPlaceholders`. */
-  quarantinedPlaceholders(
-    entry: QuarantineEntry,
-    range: QuarantinedRange
-  ): ReturnType<typeof findPlaceholders> {
-    return findPlaceholders(entry, range, this.options)
-  }
-
-  /** Turns a quarantine entry into the store that the next context named `name` starts from. See `restoreQuarantined`. */
-  restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
-    return restoreQuarantined(entry, this.options.directories.restoreTarget(name), this.options)
   }
 
   /**
@@ -151,11 +115,8 @@ export class ReplicaFiles {
     if (await new PreservedState(replica).isComplete()) return
     if (isCertain) {
       await new ReturnedSegments(replica).erase()
-      await removeSegments(
-        { ...replica, directory: join(directory, RESTORED_DIRECTORY) },
-        { kind: 'ordered' }
-      )
-      await removeSegments(replica, { kind: 'ordered' })
+      for (const path of [join(directory, RESTORED_DIRECTORY), directory])
+        await removeSegments({ ...replica, directory: path }, { kind: 'ordered' })
       await this.#clear(replica)
       return
     }

@@ -1,21 +1,24 @@
-import { type Clock, DelayedTask, type Logger, reasonOf } from '../../../kernel/index.js'
-import { type KeyValueStore, StorageFullError } from '../../../storage/index.js'
+import { DelayedTask, reasonOf } from '../../../kernel/index.js'
+import { StorageFullError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { Sequencer } from '../ports.js'
-import { contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from '../state/keys.js'
-import type { StateSchema } from '../state-schema.js'
+import type { CorePorts } from '../event-store-options.js'
+import {
+  bucketRange,
+  contextBucket,
+  firstKeySpace,
+  KeyKind,
+  otherKeySpace,
+  prefixEnd,
+  writeKey
+} from '../state/keys.js'
 
-export interface ResidueEraserOptions {
-  readonly store: KeyValueStore
-  readonly schema: StateSchema
-  readonly sequencer: Sequencer
+export interface ResidueEraserOptions
+  extends Pick<CorePorts, 'store' | 'schema' | 'sequencer' | 'clock' | 'log'> {
   readonly checkpointer: Checkpointer
   /**
    * Returns whether a backup or a transfer is reading the state store. Their iterators prevent deleted values from being compacted away.
    */
   readonly isCopying: () => boolean
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 interface Task {
@@ -87,13 +90,14 @@ export class ResidueEraser {
   async eraseAfter(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)
-    const batch = this.options.store.batch()
-    batch.put(contextBucket(KeyKind.erasure, contextId), Buffer.from(name, 'utf8'))
+    const key = contextBucket(KeyKind.erasure, contextId)
     // The next checkpoint fsyncs this. Until then, a restart finds the removal in the _admin log.
-    await batch.write({ sync: false }).catch((error: unknown) => {
-      // On a full disk, continue anyway, because the removal frees space.
-      if (!(error instanceof StorageFullError)) throw error
-    })
+    await writeKey(this.options.store, key, Buffer.from(name, 'utf8'), { sync: false }).catch(
+      (error: unknown) => {
+        // On a full disk, continue anyway, because the removal frees space.
+        if (!(error instanceof StorageFullError)) throw error
+      }
+    )
     await remove()
     task.isReady = true
     this.resume()
@@ -156,12 +160,9 @@ export class ResidueEraser {
 
   async #compact(contextId: number): Promise<void> {
     const keySpace = firstKeySpace(contextId)
-    for (const kind of this.options.schema.keyKinds) {
-      for (const space of [keySpace, otherKeySpace(keySpace)]) {
-        const gte = contextBucket(kind, space)
-        await this.options.store.compact({ gte, lt: prefixEnd(gte) })
-      }
-    }
+    for (const kind of this.options.schema.keyKinds)
+      for (const space of [keySpace, otherKeySpace(keySpace)])
+        await this.options.store.compact(bucketRange(kind, space))
   }
 
   async #finish(contextId: number, task: Task): Promise<void> {

@@ -1,13 +1,12 @@
 import { join } from 'node:path'
-import type { Clock } from '../../../kernel/index.js'
 import {
-  type FileSystem,
   LocalRecordSource,
   type RecordSource,
   type SegmentSummary,
   SegmentViews
 } from '../../../storage/index.js'
 import { BACKUP_SUFFIX, type ContextDirectories, parseEventFileName } from '../context-directories.js'
+import type { CorePorts } from '../event-store-options.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import type { Quarantine } from './quarantine.js'
 
@@ -17,9 +16,7 @@ export const RESTORED_DIRECTORY = 'restored'
 /** How long a source is reused for reads from other nodes. A source lists its files only once, and caches where it found records. */
 const SOURCE_REUSE_MS = 10_000
 
-export interface SpareSegmentsOptions {
-  readonly fs: FileSystem
-  readonly clock: Clock
+export interface SpareSegmentsOptions extends Pick<CorePorts, 'fs' | 'clock'> {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly quarantine: Quarantine

@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import type { KeyRange, KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
 
 /**
  * The kinds of keys that the core keeps in the state store. Features add their own kinds.
@@ -26,6 +27,9 @@ export const KeyKind = {
   /** No bucket. Value: the identity of the log that the state was built from. */
   log: 0x4c
 } as const
+
+/** A write to the state store that has not been added to a batch yet. */
+export type KeyChange = (batch: KeyValueBatch) => void
 
 export const AGGREGATE_ID_BYTES_MAX = 0xffff
 /** Length of the prefix (kind and key space) that every key of a context starts with. */
@@ -75,6 +79,20 @@ export function decodeOrdered(bytes: Buffer, offset = 0): number {
   return bytes.readUInt32BE(offset) * 0x1_0000_0000 + bytes.readUInt32BE(offset + 4)
 }
 
+/** Returns the key of a kind whose suffix is a token. */
+export function tokenKey(kind: number, keySpace: number, token: number): Buffer {
+  return Buffer.concat([contextBucket(kind, keySpace), encodeOrdered(token)])
+}
+
+/** Returns the range of all keys of one kind in a key space, or only of those whose suffix is `fromToken` or later. */
+export function bucketRange(kind: number, keySpace: number, fromToken?: number): KeyRange {
+  const bucket = contextBucket(kind, keySpace)
+  return {
+    gte: fromToken === undefined ? bucket : tokenKey(kind, keySpace, fromToken),
+    lt: prefixEnd(bucket)
+  }
+}
+
 /** Returns the smallest key that is greater than every key that starts with `prefix`. */
 export function prefixEnd(prefix: Buffer): Buffer {
   const end = Buffer.from(prefix)
@@ -85,4 +103,16 @@ export function prefixEnd(prefix: Buffer): Buffer {
     }
   }
   throw new Error('a key prefix must contain a byte below 0xff')
+}
+
+/** Writes one key directly to the state store, outside any checkpoint. */
+export function writeKey(
+  store: KeyValueStore,
+  key: Buffer,
+  value: Buffer,
+  options: { sync: boolean }
+): Promise<void> {
+  const batch = store.batch()
+  batch.put(key, value)
+  return batch.write(options)
 }

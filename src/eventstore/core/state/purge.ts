@@ -1,6 +1,6 @@
 import { batched, Mutex } from '../../../kernel/index.js'
 import type { KeyRange, KeyValueStore } from '../../../storage/index.js'
-import { contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from './keys.js'
+import { bucketRange, contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
 
@@ -15,15 +15,11 @@ export async function purgeKeySpaces(
 ): Promise<void> {
   const sorted = keySpaces.toSorted((a, b) => a - b)
   for (const kind of [...keyKinds, KeyKind.manifest]) {
-    for (let next = await firstUsed(store, kind, sorted); next !== undefined; ) {
-      const used = next
-      const gte = contextBucket(kind, used)
-      if (sorted.includes(used)) await purgeRange(store, gte, prefixEnd(gte))
-      next = await firstUsed(
-        store,
-        kind,
-        sorted.filter(keySpace => keySpace > used)
-      )
+    let used = await firstUsed(store, kind, sorted)
+    while (used !== undefined) {
+      if (sorted.includes(used)) await purgeRange(store, bucketRange(kind, used))
+      const later = sorted.filter(keySpace => keySpace > used!)
+      used = await firstUsed(store, kind, later)
     }
   }
 }
@@ -51,7 +47,7 @@ async function firstUsed(
 }
 
 /** Deletes all keys in `[gte, lt)`, in batches and without an fsync. */
-export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer): Promise<void> {
+export async function purgeRange(store: KeyValueStore, { gte, lt }: KeyRange): Promise<void> {
   for (;;) {
     const keys = await listKeys(store, { gte, lt, limit: PURGE_BATCH })
     if (keys.length === 0) return

@@ -1,14 +1,6 @@
-import { type Clock, type Logger, sleep } from '../../../kernel/index.js'
+import { sleep } from '../../../kernel/index.js'
 import { type EventSegments, StorageFullError } from '../../../storage/index.js'
-
-export interface SegmentFlushOptions {
-  readonly name: string
-  readonly directory: string
-  /** Number of applied but unwritten bytes above which the apply loop waits for the disk. */
-  readonly unwrittenBytesMax: number
-  readonly clock: Clock
-  readonly log: Logger
-}
+import type { ContextOptions } from '../event-store-options.js'
 
 const FULL_DISK_RETRY_MS = 500
 
@@ -20,16 +12,12 @@ export class SegmentFlush {
 
   constructor(
     private readonly segments: EventSegments,
-    private readonly options: SegmentFlushOptions
+    private readonly options: ContextOptions
   ) {}
 
   /** Whether the disk is full and more than `unwrittenBytesMax` is unwritten. A leader must then reject appends. */
   get isBehind(): boolean {
-    return this.#isDiskFull && this.#unwrittenBytes > this.options.unwrittenBytesMax
-  }
-
-  get #unwrittenBytes(): number {
-    return this.segments.unwrittenBytes
+    return this.#isDiskFull && this.segments.unwrittenBytes > this.options.unwrittenBytesMax
   }
 
   /**
@@ -52,7 +40,7 @@ export class SegmentFlush {
   /** Called after each round of applied entries. If it returns a promise, the next round waits for it. */
   endRound(): Promise<void> | undefined {
     const flushing = this.run()
-    return this.#unwrittenBytes > this.options.unwrittenBytesMax
+    return this.segments.unwrittenBytes > this.options.unwrittenBytesMax
       ? flushing.then(() => this.#awaitDiskSpace())
       : undefined
   }
@@ -69,7 +57,7 @@ export class SegmentFlush {
   async #awaitDiskSpace(): Promise<void> {
     const { clock, unwrittenBytesMax } = this.options
     const canRecover = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
-    while (canRecover() && this.#unwrittenBytes > 2 * unwrittenBytesMax) {
+    while (canRecover() && this.segments.unwrittenBytes > 2 * unwrittenBytesMax) {
       await sleep(clock, FULL_DISK_RETRY_MS)
       await this.run()
     }

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { Semaphore } from '../../../kernel/index.js'
-import type { KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
-import { BUCKET_BYTES, prefixEnd } from './keys.js'
+import type { KeyValueStore } from '../../../storage/index.js'
+import { BUCKET_BYTES, type KeyChange, prefixEnd } from './keys.js'
 
 /** A null value is a tombstone, which is kept until a checkpoint has written the deletion. */
 type Bucket = Map<string, Buffer | null>
@@ -53,10 +53,6 @@ export class StateOverlay {
     return this.#layers.reduce((sum, layer) => sum + layer.bytes, 0)
   }
 
-  get isDirty(): boolean {
-    return this.#layers.some(layer => layer.buckets.size > 0)
-  }
-
   put(bucket: Buffer, suffix: Buffer, value: Buffer): void {
     this.#set(bucket, suffix, value)
   }
@@ -102,9 +98,9 @@ export class StateOverlay {
       if (++stored >= limit) break
     }
     for (const [suffix, value] of inMemory) if (value !== null) found.set(suffix, value)
-    const suffixes = [...found.keys()].sort(byLatin1)
+    const suffixes = [...found.keys()].sort()
     if (range.reverse === true) suffixes.reverse()
-    return suffixes.slice(0, Math.min(limit, suffixes.length)).map(suffix => ({
+    return suffixes.slice(0, limit).map(suffix => ({
       suffix: Buffer.from(suffix, 'latin1'),
       value: found.get(suffix)!
     }))
@@ -116,7 +112,7 @@ export class StateOverlay {
   }
 
   /** Yields the changes in all frozen layers, oldest first. */
-  *frozenChanges(): Iterable<(batch: KeyValueBatch) => void> {
+  *frozenChanges(): Iterable<KeyChange> {
     for (const layer of this.#layers.slice(0, -1)) {
       for (const [bucket, items] of layer.buckets) {
         for (const [suffix, value] of items) {
@@ -167,8 +163,4 @@ export class StateOverlay {
 
 function newLayer(): Layer {
   return { buckets: new Map(), bytes: 0 }
-}
-
-function byLatin1(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }

@@ -1,11 +1,16 @@
 import assert from 'node:assert'
+import { dirname } from 'node:path'
 import type { GroupPosition, StateSink } from '../../../consensus/index.js'
 import { InFlight } from '../../../kernel/index.js'
-import { isSameSegment, type KeyValueStore, type SegmentSummary } from '../../../storage/index.js'
+import { isSameSegment, type SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import type { ContextState } from '../context-state.js'
+import type { ContextOptions } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import type { ContextCheckpoint, StateSchema } from '../state-schema.js'
+import type { ReturnedFiles } from '../preserved/returned-segments.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { decodeChunk } from './chunks.js'
+import { requireContinuation } from './continuation.js'
 import { decodeManifest, encodeInventory, type TransferManifest } from './manifest.js'
 import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
@@ -17,18 +22,11 @@ export interface Staging {
 }
 
 export interface ContextSinkOptions {
-  readonly contextId: number
+  /** The state that the received one will replace. */
+  readonly current: ContextState
+  /** If set, these files are reused instead of those of `current`. */
+  readonly returned: ReturnedFiles | undefined
   readonly staging: Staging
-  readonly store: KeyValueStore
-  readonly schema: StateSchema
-  /** Flushes this node's segments, and returns their summaries. */
-  readonly ownSegments: () => Promise<readonly SegmentSummary[]>
-  readonly isOffloaded: (segment: number) => boolean
-  readonly isCorrupt: (segment: number) => boolean
-  /** Returns the reason why the disk cannot take this many more bytes, or undefined if it can. */
-  readonly checkDiskSpace: (bytes: number) => Promise<string | undefined>
-  /** Throws unless the received segments continue this node's events. No entries are applied in the meantime. */
-  readonly requireContinuation: (received: readonly SegmentSummary[]) => Promise<void>
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
   readonly onEnd: (installed: boolean) => Promise<void>
 }
@@ -68,15 +66,19 @@ export class ContextSink implements StateSink {
   async #begin(bytes: Buffer): Promise<Buffer> {
     this.#assertOpen()
     const manifest = decodeManifest(bytes)
-    const { contextId, staging, ownSegments, isOffloaded, isCorrupt, checkDiskSpace } = this.options
+    const { current, returned, staging } = this.options
+    const { contextId } = current.options
     if (manifest.contextId !== contextId) {
       const what = `A peer offered the state of context ${manifest.contextId}, but context ${contextId} was expected`
       throw new ServerError('AXONIQ-2200', what)
     }
-    const all = await ownSegments()
+    const { retention, integrity } = current.segments
+    const isOffloaded = (segment: number) =>
+      returned?.offloaded.has(segment) ?? retention.isOffloaded(segment)
+    const all = returned?.segments ?? (await this.#flushedSegments())
     const own = all.filter(
       mine =>
-        !isCorrupt(mine.segment) &&
+        (returned !== undefined || !integrity.isCorrupt(mine.segment)) &&
         (!isOffloaded(mine.segment) || manifest.segments.some(offered => isSameSegment(mine, offered)))
     )
     const stubs = chooseStubs(manifest, all, isOffloaded)
@@ -85,8 +87,7 @@ export class ContextSink implements StateSink {
       0
     )
     const known = own.reduce((sum, { dataLength }) => sum + dataLength, 0)
-    const refusal = await checkDiskSpace(Math.max(0, missing - known))
-    if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
+    await requireDiskSpace(current.options, Math.max(0, missing - known))
     const segments = await staging.segments.begin(manifest.segments, own, stubs)
     const ranges = await staging.state.begin()
     this.#assertOpen()
@@ -104,18 +105,23 @@ export class ContextSink implements StateSink {
 
   async #commit(position: GroupPosition): Promise<void> {
     this.#assertOpen()
-    const { segments, state } = this.options.staging
+    const { current, staging } = this.options
+    const { segments, state } = staging
     if (this.#manifest === undefined || !segments.complete || !state.complete)
       throw new ServerError('AXONIQ-2200', 'The state received from a peer is incomplete')
     this.#state = 'committing'
     const active = this.#manifest.segments.at(-1)!
     const { segment, dataLength: length, nextToken, recordsCrc } = active
     try {
-      await this.options.requireContinuation(this.#manifest.segments)
-      await SegmentManifest.create(this.options.store, state.keySpace, this.#manifest.segments.slice(0, -1))
+      await requireContinuation(current, await this.#flushedSegments(), segments)
+      await SegmentManifest.create(
+        current.options.store,
+        state.keySpace,
+        this.#manifest.segments.slice(0, -1)
+      )
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
-        ...this.options.schema.savedFeatures(this.#manifest),
+        ...current.features.savedFeatures(this.#manifest),
         keySpace: state.keySpace,
         installed: await segments.seal()
       })
@@ -124,6 +130,13 @@ export class ContextSink implements StateSink {
       throw error
     }
     await this.#end(true)
+  }
+
+  async #flushedSegments(): Promise<readonly SegmentSummary[]> {
+    const { segments } = this.options.current
+    const own = segments.summaries()
+    await segments.flush()
+    return own
   }
 
   async #end(installed: boolean): Promise<void> {
@@ -165,5 +178,17 @@ function chooseStubs(
     manifest.segments
       .filter(offered => theirs.has(offered.segment) && replacesNoEvents(offered))
       .map(({ segment }) => segment)
+  )
+}
+
+async function requireDiskSpace(
+  { fs, directory, freeBytesMin }: ContextOptions,
+  bytes: number
+): Promise<void> {
+  const free = await fs.freeBytes(dirname(directory))
+  if (free - bytes >= freeBytesMin) return
+  throw new ServerError(
+    'AXONIQ-9100',
+    `The state from a peer needs ${bytes} more bytes, but the disk that holds ${directory} has only ${free} bytes free, of which ${freeBytesMin} must stay free (myelin.storage.free-bytes-min). Free up disk space`
   )
 }

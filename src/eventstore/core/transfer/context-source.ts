@@ -1,30 +1,12 @@
-import { join } from 'node:path'
 import type { GroupPosition, StateSource } from '../../../consensus/index.js'
-import { type Clock, withTimeout } from '../../../kernel/index.js'
-import {
-  openIfExists,
-  type ReadCache,
-  type SegmentDirectory,
-  type SegmentSummary,
-  segmentFileName
-} from '../../../storage/index.js'
+import { withTimeout } from '../../../kernel/index.js'
+import { openIfExists } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { PinnedSegment } from '../backup/pinned-state.js'
+import type { PinnedContext, PinnedSegment } from '../backup/pinned-state.js'
+import type { ContextOptions } from '../event-store-options.js'
 import { encodeChunk } from './chunks.js'
-import type { KeySpaceScan } from './key-space-scan.js'
-import { decodeInventory, encodeManifest, type TransferManifest } from './manifest.js'
-
-export interface ContextSourceOptions extends SegmentDirectory {
-  readonly position: GroupPosition
-  readonly manifest: TransferManifest
-  /** The pinned segments, in manifest order. */
-  readonly pinned: readonly PinnedSegment[]
-  /** Reads the keys of the state as of `position`. */
-  readonly scan: KeySpaceScan
-  readonly slots: ReadCache['limiter']
-  readonly clock: Clock
-  readonly onRelease: () => void
-}
+import { KeySpaceScan } from './key-space-scan.js'
+import { decodeInventory, encodeManifest, MANIFEST_FORMAT_DEFAULT } from './manifest.js'
 
 const CHUNK_BYTES = 512 * 1024
 /** Well below the receiver's timeout for a silent sender. */
@@ -37,15 +19,32 @@ const VERIFY_MS_MAX = 5000
 export class ContextSource implements StateSource {
   readonly position: GroupPosition
   readonly manifest: Buffer
+  readonly #scan: KeySpaceScan
+  readonly #releaseFiles: () => void
   #released = false
 
-  constructor(private readonly options: ContextSourceOptions) {
-    this.position = options.position
-    this.manifest = encodeManifest(options.manifest)
+  /** Must run inside `Checkpointer.runExclusive`, in the same event loop tick as the `pin` that returned `pinned`. */
+  constructor(
+    private readonly options: ContextOptions,
+    private readonly pinned: PinnedContext,
+    private readonly onRelease: () => void
+  ) {
+    const { contextId, store, schema } = options
+    const { checkpoint, keySpace, segments } = pinned
+    this.#scan = new KeySpaceScan(store, schema.keyKinds, keySpace)
+    this.#releaseFiles = pinned.hold()
+    this.position = pinned.position
+    this.manifest = encodeManifest({
+      format: Math.max(MANIFEST_FORMAT_DEFAULT, schema.manifestFormat(checkpoint)),
+      contextId,
+      segments: segments.map(({ summary }) => summary),
+      dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
+      ...schema.savedFeatures(checkpoint)
+    })
   }
 
   async *chunks(have: Buffer): AsyncGenerator<Buffer> {
-    const { segments } = this.options.manifest
+    const { segments } = this.pinned
     const inventory = decodeInventory(have)
     if (inventory.segments.length !== segments.length)
       throw new ServerError(
@@ -55,7 +54,7 @@ export class ContextSource implements StateSource {
     for (const [manifestIndex, segment] of segments.entries())
       yield* this.#chunks(manifestIndex, segment, inventory.segments[manifestIndex]!)
     this.#assertPinned()
-    for await (const chunk of this.options.scan.chunks(inventory.ranges)) {
+    for await (const chunk of this.#scan.chunks(inventory.ranges)) {
       this.#assertPinned()
       yield encodeChunk(chunk)
     }
@@ -65,22 +64,24 @@ export class ContextSource implements StateSource {
     if (this.#released) return
     this.#released = true
     // Closing fails only if the iterators or the store are already closed, in which case there is nothing to release.
-    this.options.scan.close().catch(() => {})
-    this.options.onRelease()
+    this.#scan.close().catch(() => {})
+    this.#releaseFiles()
+    this.onRelease()
   }
 
-  async *#chunks(manifestIndex: number, segment: SegmentSummary, from: number): AsyncGenerator<Buffer> {
-    if (from >= segment.fileLength) return
-    const { fetch } = this.options.pinned[manifestIndex]!
+  async *#chunks(manifestIndex: number, segment: PinnedSegment, from: number): AsyncGenerator<Buffer> {
+    const { path, fetch, summary } = segment
+    if (from >= summary.fileLength) return
     if (fetch !== undefined) return yield* this.#relay(manifestIndex, from, fetch(from))
-    await this.#awaitIntact(this.options.pinned[manifestIndex]!)
-    const file = await this.#open(segment)
+    await this.#awaitIntact(segment)
+    const file = await openIfExists(this.options.fs, path)
+    if (file === undefined) throw deletedError(path)
     try {
-      for (let offset = from; offset < segment.fileLength; ) {
+      for (let offset = from; offset < summary.fileLength; ) {
         this.#assertPinned()
-        const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, segment.fileLength - offset))
-        const count = await this.options.slots.run(() => file.read(bytes, offset))
-        if (count < bytes.length) throw this.#deletedError(segment)
+        const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, summary.fileLength - offset))
+        const count = await this.options.cache.limiter.run(() => file.read(bytes, offset))
+        if (count < bytes.length) throw deletedError(path)
         yield encodeChunk({ kind: 'segment', manifestIndex, offset, bytes })
         offset += count
       }
@@ -111,25 +112,15 @@ export class ContextSource implements StateSource {
     }
   }
 
-  async #open(segment: SegmentSummary) {
-    const file = await openIfExists(this.options.fs, this.#path(segment))
-    if (file === undefined) throw this.#deletedError(segment)
-    return file
-  }
-
-  #deletedError(segment: SegmentSummary): ServerError {
-    return new ServerError(
-      'AXONIQ-9000',
-      `Event segment ${this.#path(segment)} was deleted while it was being sent to a peer; the transfer will restart with the remaining segments`
-    )
-  }
-
-  #path({ segment }: SegmentSummary): string {
-    return join(this.options.directory, segmentFileName(segment, this.options.suffix))
-  }
-
   #assertPinned(): void {
     if (this.#released)
       throw new ServerError('AXONIQ-9500', `The state in ${this.options.directory} is no longer being sent`)
   }
+}
+
+function deletedError(path: string): ServerError {
+  return new ServerError(
+    'AXONIQ-9000',
+    `Event segment ${path} was deleted while it was being sent to a peer; the transfer will restart with the remaining segments`
+  )
 }

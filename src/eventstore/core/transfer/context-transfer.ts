@@ -1,19 +1,17 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../../consensus/index.js'
-import { type Clock, type Logger, Mutex, type Timer } from '../../../kernel/index.js'
-import { type KeyValueStore, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
+import { Mutex, type Timer } from '../../../kernel/index.js'
+import { type SegmentSummary, segmentFileName } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextState } from '../context-state.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
-import type { ContextCheckpoint, StateSchema } from '../state-schema.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { ContextSink, type Staging } from './context-sink.js'
 import { ContextSource } from './context-source.js'
-import { requireContinuation } from './continuation.js'
-import { KeySpaceScan } from './key-space-scan.js'
-import { decodeManifest, MANIFEST_FORMAT_DEFAULT } from './manifest.js'
+import { decodeManifest } from './manifest.js'
 import { nextStagingNumber, removeStagingDirectories, stagingDirectoryName } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
 import { StateStaging } from './state-staging.js'
@@ -29,21 +27,9 @@ export interface TransferableContext {
 }
 
 export interface ContextTransferOptions {
-  readonly store: KeyValueStore
-  readonly schema: StateSchema
   readonly checkpointer: Checkpointer
   /** Deletes all keys in a key space. */
   readonly purge: (keySpace: number) => Promise<void>
-  readonly clock: Clock
-  readonly log: Logger
-  /** A transfer is rejected up front if it would leave fewer free bytes than this on the disk. */
-  readonly freeBytesMin: number
-}
-
-export interface ContextTransferStats {
-  openSources: number
-  installs: number
-  aborts: number
 }
 
 const SOURCES_MAX = 4
@@ -54,7 +40,7 @@ const STAGING_RETENTION_MS = 10 * 60_000
 
 /** Sends a context's state to peers, and receives it from a peer. */
 export class ContextTransfer implements StateTransfer {
-  readonly stats: ContextTransferStats = { openSources: 0, installs: 0, aborts: 0 }
+  #openSources = 0
   #staging: Staging | undefined
   #sink: ContextSink | undefined
   /** Releases the hold that stops retention from removing the local files that an incoming state was compared with. */
@@ -77,7 +63,7 @@ export class ContextTransfer implements StateTransfer {
   }
 
   get isRunning(): boolean {
-    return this.stats.openSources > 0 || this.#sink !== undefined
+    return this.#openSources > 0 || this.#sink !== undefined
   }
 
   /** Removes the leftovers of earlier transfers: the staged data of an interrupted transfer, and the keys of a replaced state. */
@@ -90,17 +76,19 @@ export class ContextTransfer implements StateTransfer {
   async openSource(atLeast = 1): Promise<StateSource> {
     const { checkpointer } = this.options
     this.#assertReady()
-    if (this.stats.openSources >= SOURCES_MAX)
+    if (this.#openSources >= SOURCES_MAX)
       throw new ServerError(
         'AXONIQ-1900',
         `The state of ${this.#name} is already being sent to ${SOURCES_MAX} peers; try again later`
       )
-    this.stats.openSources++
+    this.#openSources++
     try {
       await checkpointer.advanceTo(this.context.group, atLeast)
-      return await checkpointer.runExclusive(() => this.#source(this.pin(atLeast)))
+      return await checkpointer.runExclusive(
+        () => new ContextSource(this.context.state.options, this.pin(atLeast), () => this.#openSources--)
+      )
     } catch (error) {
-      this.stats.openSources--
+      this.#openSources--
       throw error
     }
   }
@@ -125,7 +113,7 @@ export class ContextTransfer implements StateTransfer {
       ...checkpoint
     } = newest.payload as ContextCheckpoint
     const { retention, integrity } = state.segments
-    const segments = this.#segmentsAt(checkpoint.segments, this.options.schema.firstToken(checkpoint)).map(
+    const segments = this.#segmentsAt(checkpoint.segments, state.features.firstToken(checkpoint)).map(
       summary => ({
         path: join(directory, segmentFileName(summary.segment, suffix)),
         summary,
@@ -155,17 +143,9 @@ export class ContextTransfer implements StateTransfer {
     const returned = await new ReturnedSegments(this.context.state.options).find()
     const staging = await this.#openStaging(returned?.directory)
     const sink = new ContextSink({
-      contextId: this.context.state.options.contextId,
+      current: this.context.state,
+      returned,
       staging,
-      store: this.options.store,
-      schema: this.options.schema,
-      ownSegments: async () => returned?.segments ?? this.#ownSegments(),
-      isOffloaded: segment =>
-        returned?.offloaded.has(segment) ?? this.context.state.segments.retention.isOffloaded(segment),
-      isCorrupt: segment =>
-        returned === undefined && this.context.state.segments.integrity.isCorrupt(segment),
-      checkDiskSpace: bytes => this.#checkDiskSpace(bytes),
-      requireContinuation: received => this.#requireContinuation(received, staging),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
     })
@@ -199,31 +179,6 @@ export class ContextTransfer implements StateTransfer {
       throw new ServerError('AXONIQ-1900', `${this.#name} is already receiving a state from a peer`)
   }
 
-  #source({ position, checkpoint, keySpace, segments, hold }: PinnedContext): StateSource {
-    const { state } = this.context
-    const { contextId, store, schema } = state.options
-    const scan = new KeySpaceScan(store, schema.keyKinds, keySpace)
-    const release = hold()
-    return new ContextSource({
-      ...state.options,
-      pinned: segments,
-      position,
-      manifest: {
-        format: Math.max(MANIFEST_FORMAT_DEFAULT, schema.manifestFormat(checkpoint)),
-        contextId,
-        segments: segments.map(({ summary }) => summary),
-        dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
-        ...schema.savedFeatures(checkpoint)
-      },
-      scan,
-      slots: state.options.cache.limiter,
-      onRelease: () => {
-        release()
-        this.stats.openSources--
-      }
-    })
-  }
-
   #segmentsAt(at: ContextCheckpoint['segments'], firstToken: number): SegmentSummary[] {
     const { segments } = this.context.state
     const full = segments
@@ -240,20 +195,6 @@ export class ContextTransfer implements StateTransfer {
     return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
   }
 
-  async #ownSegments(): Promise<readonly SegmentSummary[]> {
-    const { segments } = this.context.state
-    const own = segments.summaries()
-    await segments.flush()
-    return own
-  }
-
-  async #requireContinuation(received: readonly SegmentSummary[], staging: Staging): Promise<void> {
-    const { options, segments } = this.context.state
-    const isOffloaded = (segment: number) => segments.retention.isOffloaded(segment)
-    const own = { location: options, segments: await this.#ownSegments(), isOffloaded }
-    await requireContinuation(own, received, staging.segments)
-  }
-
   async #openStaging(ownDirectory: string | undefined): Promise<Staging> {
     this.#discardTimer?.cancel()
     await this.context.purged()
@@ -262,23 +203,12 @@ export class ContextTransfer implements StateTransfer {
     const { state, group } = this.context
     const newest = this.options.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
     const incoming = stagingDirectoryName(nextStagingNumber(newest?.installed))
+    const { store, schema } = state.options
     this.#staging = {
       segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
-      state: new StateStaging(
-        this.options.store,
-        this.options.schema.keyKinds,
-        otherKeySpace(state.keySpace),
-        this.options.purge
-      )
+      state: new StateStaging(store, schema.keyKinds, otherKeySpace(state.keySpace), this.options.purge)
     }
     return this.#staging
-  }
-
-  async #checkDiskSpace(bytes: number): Promise<string | undefined> {
-    const { fs, directory } = this.context.state.options
-    const free = await fs.freeBytes(join(directory, '..'))
-    if (free - bytes >= this.options.freeBytesMin) return undefined
-    return `The state from a peer needs ${bytes} more bytes, but the disk that holds ${directory} has only ${free} bytes free, of which ${this.options.freeBytesMin} must stay free (myelin.storage.free-bytes-min). Free up disk space`
   }
 
   async #install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
@@ -297,22 +227,19 @@ export class ContextTransfer implements StateTransfer {
     this.#sink = undefined
     this.#releaseOwn()
     if (installed) {
-      this.stats.installs++
       this.#staging = undefined
       return
     }
-    this.stats.aborts++
-    if (!this.#closed)
-      this.#discardTimer = this.options.clock.after(STAGING_RETENTION_MS, () => {
-        this.#discards
-          .run(() => this.#discard())
-          .catch(error =>
-            this.options.log.warn(
-              { context: this.#name, error },
-              'failed to remove the data of an interrupted transfer; will retry at the next startup'
-            )
-          )
-      })
+    if (this.#closed) return
+    const { clock, log } = this.context.state.options
+    const warn = (error: unknown) =>
+      log.warn(
+        { context: this.#name, error },
+        'failed to remove the data of an interrupted transfer; will retry at the next startup'
+      )
+    this.#discardTimer = clock.after(STAGING_RETENTION_MS, () => {
+      this.#discards.run(() => this.#discard()).catch(warn)
+    })
   }
 
   async #discard(): Promise<void> {

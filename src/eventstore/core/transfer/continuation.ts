@@ -8,15 +8,8 @@ import {
   StorageCorruptionError,
   type TransactionStamp
 } from '../../../storage/index.js'
+import type { ContextState } from '../context-state.js'
 import type { SegmentStaging } from './segment-staging.js'
-
-/** The receiving replica's own event files. */
-export interface LocalEvents {
-  readonly location: SegmentDirectory
-  /** The local segments, which must be fully flushed. */
-  readonly segments: readonly SegmentSummary[]
-  readonly isOffloaded: (segment: number) => boolean
-}
 
 /**
  * Throws a `ForkedStateError` unless the received segments contain this replica's last transaction, with the same tokens, log index, term
@@ -26,21 +19,21 @@ export interface LocalEvents {
  * The check passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
  */
 export async function requireContinuation(
-  own: LocalEvents,
-  received: readonly SegmentSummary[],
-  staging: Pick<SegmentStaging, 'continues' | 'stampAt'>
+  { options, segments }: ContextState,
+  flushed: readonly SegmentSummary[],
+  staging: SegmentStaging
 ): Promise<void> {
-  const last = own.segments.findLast(({ dataLength }) => dataLength > 0)
+  const last = flushed.findLast(({ dataLength }) => dataLength > 0)
   if (last === undefined) return
   const token = last.nextToken - 1
-  const { nextToken } = received.at(-1)!
+  const { nextToken } = staging.offered.at(-1)!
   if (token >= nextToken)
     throw new ForkedStateError(
       `This node has ${token + 1} events, but the leader's state has only ${nextToken}`
     )
-  if (own.isOffloaded(last.segment) || staging.continues(last)) return
+  if (segments.retention.isOffloaded(last.segment) || staging.continues(last)) return
   const theirs = await staging.stampAt(token)
-  const mine = theirs && (await readLastStamp(own.location, last))
+  const mine = theirs && (await readLastStamp(options, last))
   if (mine !== undefined && !isDeepStrictEqual(mine, theirs))
     throw new ForkedStateError(`The leader's state and this node have different events at token ${token}`)
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../../storage/index.js'
-import { BUCKET_BYTES, contextBucket, prefixEnd } from '../state/keys.js'
+import { BUCKET_BYTES, bucketRange, contextBucket } from '../state/keys.js'
 import { CHUNK_BYTES_MAX, encodeItem, type RangeChunk } from './chunks.js'
 import type { KeyRangeDigest } from './manifest.js'
 
@@ -42,10 +42,7 @@ export class KeySpaceScan {
 
   /** Creates all iterators in the same tick, so that they see the same snapshot. Must not run concurrently with a checkpoint. */
   constructor(store: KeyValueStore, keyKinds: readonly number[], keySpace: number) {
-    this.#iterators = keyKinds.map(kind => {
-      const gte = contextBucket(kind, keySpace)
-      return store.iterate({ gte, lt: prefixEnd(gte) })[Symbol.asyncIterator]()
-    })
+    this.#iterators = keyKinds.map(kind => store.iterate(bucketRange(kind, keySpace))[Symbol.asyncIterator]())
   }
 
   /** Closes the iterators. It waits for any read in progress first, because an engine cannot close an iterator during a read. */

@@ -1,12 +1,10 @@
 import assert from 'node:assert'
 import { join } from 'node:path'
-import type { Logger } from '../../../kernel/index.js'
 import {
   findStamp,
   isSameSegment,
   OfflineSegments,
   type OpenFile,
-  type SegmentDirectory,
   type SegmentSummary,
   StorageCorruptionError,
   segmentFileName,
@@ -17,16 +15,15 @@ import {
   writeStub
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import type { ContextOptions } from '../event-store-options.js'
 import type { InstalledSegments } from '../state-schema.js'
 import type { SegmentChunk } from './chunks.js'
 
-export interface SegmentStagingOptions extends SegmentDirectory {
+export interface SegmentStagingOptions extends ContextOptions {
   /** Name of the staging directory within the context's directory. Events are never served from it. */
   readonly incoming: string
   /** The location of this node's own files, if they are not in the context's directory. */
   readonly ownDirectory?: string | undefined
-  readonly log: Logger
-  readonly onStorageFailure: (error: unknown) => void
 }
 
 /** A file in the staging directory. */
@@ -45,7 +42,8 @@ export class SegmentStaging {
   readonly #staged = new Map<number, StagedFile>()
   /** Local segments whose content turned out to differ from the peer's. They are not copied again. */
   readonly #distrusted = new Set<number>()
-  #offered: readonly SegmentSummary[] = []
+  /** The segments of the incoming state. */
+  offered: readonly SegmentSummary[] = []
   /** Manifest indexes of the segments that need no data, because this node has an identical sealed file or has written a stub. */
   #own = new Set<number>()
   /** First tokens of the stubs in the staging directory. */
@@ -63,7 +61,7 @@ export class SegmentStaging {
     await this.options.fs.createDirectory(this.#directory)
     await this.#removeObsolete(offered)
     for (const segment of this.#stubs.splice(0)) await this.#remove(segment)
-    this.#offered = offered
+    this.offered = offered
     this.#own = new Set()
     const have: number[] = []
     for (const [manifestIndex, segment] of offered.entries()) {
@@ -77,7 +75,7 @@ export class SegmentStaging {
   }
 
   async write({ manifestIndex, offset, bytes }: SegmentChunk): Promise<void> {
-    const segment = this.#offered[manifestIndex]
+    const segment = this.offered[manifestIndex]
     assert(
       segment !== undefined && !this.#own.has(manifestIndex),
       'a chunk must belong to a segment that is still missing'
@@ -97,19 +95,19 @@ export class SegmentStaging {
   }
 
   get complete(): boolean {
-    return this.#offered.every((segment, manifestIndex) => this.#isPresent(segment, manifestIndex))
+    return this.offered.every((segment, manifestIndex) => this.#isPresent(segment, manifestIndex))
   }
 
   /** Returns whether the fully received state is known to contain every byte of a local segment, because it was built on top of it. */
   continues(mine: SegmentSummary): boolean {
-    if (this.#offered.some(offered => isSameSegment(offered, mine))) return true
+    if (this.offered.some(offered => isSameSegment(offered, mine))) return true
     const staged = this.#staged.get(mine.segment)
     return staged !== undefined && staged.copied >= mine.dataLength
   }
 
   /** Returns the received transaction that holds `token`, or undefined if its segment was not received or is only a stub. */
   async stampAt(token: number): Promise<TransactionStamp | undefined> {
-    const offered = this.#offered.findLast(({ segment }) => segment <= token)
+    const offered = this.offered.findLast(({ segment }) => segment <= token)
     if (offered === undefined || !this.#staged.has(offered.segment)) return undefined
     const files = new OfflineSegments({ ...this.options, directory: this.#directory })
     return findStamp(token, visit => files.scan(offered, visit))
@@ -121,7 +119,7 @@ export class SegmentStaging {
     await this.options.fs.syncDirectory(this.#directory)
     await this.options.fs.syncDirectory(this.options.directory)
     const { incoming, ownDirectory } = this.options
-    const segments = this.#offered.map(({ segment }) => segment)
+    const segments = this.offered.map(({ segment }) => segment)
     const returned = ownDirectory && {
       returned: segments.filter(
         (segment, manifestIndex) => this.#own.has(manifestIndex) && !this.#stubs.includes(segment)
@@ -260,7 +258,7 @@ export class SegmentStaging {
 
   async #removeObsolete(offered: readonly SegmentSummary[]): Promise<void> {
     const versions = new Map(offered.map(({ segment, version = 0 }) => [segment, version]))
-    for (const { segment, version = 0 } of this.#offered)
+    for (const { segment, version = 0 } of this.offered)
       if (this.#staged.has(segment) && versions.get(segment) !== version) await this.#remove(segment)
   }
 

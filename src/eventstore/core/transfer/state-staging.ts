@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { contextBucket, prefixEnd } from '../state/keys.js'
-import { purgeKeySpaces, purgeRange } from '../state/purge.js'
+import { purgeRange } from '../state/purge.js'
 import { decodeItems, type RangeChunk } from './chunks.js'
 import { absoluteKey, isLastRange, rangeDigest } from './key-space-scan.js'
 import type { KeyRangeDigest } from './manifest.js'
@@ -24,7 +24,7 @@ export class StateStaging {
     private readonly store: KeyValueStore,
     private readonly keyKinds: readonly number[],
     readonly keySpace: number,
-    private readonly purge = (keySpace: number) => purgeKeySpaces(store, keyKinds, [keySpace])
+    private readonly purge: (keySpace: number) => Promise<void>
   ) {}
 
   /** Whether the last range has been received. */
@@ -87,7 +87,7 @@ export class StateStaging {
       const endsBelow = !isLastRange(end) && end[0]! < kind
       if (startsAbove || endsBelow) continue
       const gte = start[0] === kind ? this.#after(start) : bucket
-      await purgeRange(this.store, gte, end[0] === kind ? this.#after(end) : prefixEnd(bucket))
+      await purgeRange(this.store, { gte, lt: end[0] === kind ? this.#after(end) : prefixEnd(bucket) })
     }
   }
 

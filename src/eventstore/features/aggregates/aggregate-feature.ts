@@ -39,17 +39,11 @@ export class AggregateApi {
   readonly #sequences: SequenceCheck
 
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      'limits' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'createTimeSlicer'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<AggregateState>,
     private readonly needs: AggregateNeeds
   ) {
-    this.#sequences = new SequenceCheck({
-      index: () => state.current.context.index,
-      caughtUp: () => store.caughtUp()
-    })
+    this.#sequences = new SequenceCheck(store, () => state.current.context.index)
   }
 
   /**
@@ -68,11 +62,8 @@ export class AggregateApi {
     throwIfRefused(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
-    return new PositionedAppend(
-      { store, state, appends: dcb.appends },
-      { events, scan },
-      this.store.createTimeSlicer(caller)
-    ).run()
+    const slicer = store.createTimeSlicer(caller)
+    return new PositionedAppend({ store, state, appends: dcb.appends }, { events, scan }, slicer).run()
   }
 
   /**

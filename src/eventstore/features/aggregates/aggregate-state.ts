@@ -6,7 +6,6 @@ import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { CheckProgress, Criteria, DeletedEvents, MatchedEvent } from '../../core/tags/criteria.js'
-import type { AggregateSource } from './aggregate-reader.js'
 import { readEventCount, readEventFrames } from './append-entry.js'
 import { checkSequences } from './sequence-check.js'
 
@@ -42,7 +41,7 @@ export class AggregateState implements FeatureState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
 
   constructor(
-    readonly context: AggregateSource & Pick<StateCore, 'storeEvents'>,
+    readonly context: StateCore,
     /** Token of the first event stored in DCB form, or undefined if there is none yet. No classic aggregate event comes after it. */
     public classicEnd: number | undefined,
     readonly needs: AggregateStateNeeds

@@ -1,17 +1,15 @@
 import { ServerError } from '../../../wire/index.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
+import type { StoreCore } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 
 /** The sequence number reservations held by one transaction. */
-export type TransactionReservations = readonly (readonly [
-  aggregateId: string,
-  reservation: SequenceReservation
-])[]
+export type TransactionReservations = readonly (readonly [aggregateId: string, SequenceReservation])[]
 
-export interface SequenceCheckPorts {
-  readonly index: () => AggregateIndex
-  /** The read barrier: resolves once this node has applied everything committed before the call. Returns undefined if no wait is needed. */
-  readonly caughtUp: () => Promise<void> | undefined
+/** The highest sequence number reserved for an aggregate, and the number of in-flight transactions that share the reservation. */
+interface SequenceReservation {
+  last: number
+  transactions: number
 }
 
 /**
@@ -19,9 +17,13 @@ export interface SequenceCheckPorts {
  * remains authoritative.
  */
 export class SequenceCheck {
-  readonly #reservations = new SequenceReservations()
+  /** The sequence numbers of transactions that are proposed but not yet applied. They exist only in the memory of the proposing node. */
+  readonly #reserved = new Map<string, SequenceReservation>()
 
-  constructor(private readonly ports: SequenceCheckPorts) {}
+  constructor(
+    private readonly store: Pick<StoreCore, 'caughtUp'>,
+    private readonly index: () => AggregateIndex
+  ) {}
 
   /**
    * Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 if they do not directly follow those already stored or reserved.
@@ -32,15 +34,23 @@ export class SequenceCheck {
     return this.#reserveLater(scan)
   }
 
+  /**
+   * Releases the reservations once the transaction's outcome is known. If it failed, the transactions that build on it will fail in `apply`
+   * too, so the whole reservation is dropped and later transactions are checked against the applied state.
+   */
   release(reserved: TransactionReservations, failed: boolean): void {
-    for (const [id, reservation] of reserved) this.#reservations.release(id, reservation, failed)
+    for (const [id, reservation] of reserved) {
+      reservation.transactions--
+      if (reservation.transactions > 0 && !failed) continue
+      if (this.#reserved.get(id) === reservation) this.#reserved.delete(id)
+    }
   }
 
   async #reserveLater(scan: TransactionScan): Promise<TransactionReservations> {
     await this.#load(scan)
     if (this.#conflict(scan) !== undefined) {
       // A follower or a new leader may not yet have applied an append that another node has already acknowledged to the client.
-      await this.ports.caughtUp()
+      await this.store.caughtUp()
       await this.#load(scan)
     }
     const conflict = this.#conflict(scan)
@@ -49,7 +59,7 @@ export class SequenceCheck {
   }
 
   #load(scan: TransactionScan): Promise<void> | undefined {
-    return this.#isCold(scan) ? this.ports.index().load([...scan.ranges.keys()]) : undefined
+    return this.#isCold(scan) ? this.index().load([...scan.ranges.keys()]) : undefined
   }
 
   #isCold(scan: TransactionScan): boolean {
@@ -67,35 +77,14 @@ export class SequenceCheck {
   }
 
   #highest(aggregateId: string): number | undefined {
-    return this.#reservations.highest(aggregateId) ?? this.ports.index().highestSequence(aggregateId)
+    return this.#reserved.get(aggregateId)?.last ?? this.index().highestSequence(aggregateId)
   }
 
   #reserveAll(scan: TransactionScan): TransactionReservations {
-    return [...scan.ranges].map(([id, { last }]) => [id, this.#reservations.reserve(id, last)] as const)
-  }
-}
-/** The highest sequence number reserved for an aggregate, and the number of in-flight transactions that share the reservation. */
-export interface SequenceReservation {
-  last: number
-  transactions: number
-}
-
-/**
- * Tracks the sequence numbers of transactions that are proposed but not yet applied, so that conflicting transactions fail early.
- * Reservations exist only in the memory of the proposing node.
- */
-export class SequenceReservations {
-  readonly #reserved = new Map<string, SequenceReservation>()
-
-  get size(): number {
-    return this.#reserved.size
+    return [...scan.ranges].map(([id, { last }]) => [id, this.#reserveOne(id, last)] as const)
   }
 
-  highest(aggregateId: string): number | undefined {
-    return this.#reserved.get(aggregateId)?.last
-  }
-
-  reserve(aggregateId: string, last: number): SequenceReservation {
+  #reserveOne(aggregateId: string, last: number): SequenceReservation {
     let reservation = this.#reserved.get(aggregateId)
     if (reservation === undefined) {
       reservation = { last, transactions: 0 }
@@ -104,16 +93,6 @@ export class SequenceReservations {
     reservation.last = last
     reservation.transactions++
     return reservation
-  }
-
-  /**
-   * Releases a reservation once the transaction's outcome is known. If it failed, the transactions that build on it will fail in `apply`
-   * too, so the whole reservation is dropped and later transactions are checked against the applied state.
-   */
-  release(aggregateId: string, reservation: SequenceReservation, failed: boolean): void {
-    reservation.transactions--
-    if (reservation.transactions > 0 && !failed) return
-    if (this.#reserved.get(aggregateId) === reservation) this.#reserved.delete(aggregateId)
   }
 }
 

@@ -52,15 +52,12 @@ export class TaggedAggregate {
     }
     if (types[0] === undefined) return await onDeleted(Math.max(from, this.start))
     const name = { type: types[0], id: this.id }
-    for await (const found of this.#search(types).events(
-      Math.max(from, this.start),
-      Math.min(to, this.head),
-      onDeleted
-    ))
-      yield found.map(({ token, event }) => ({
+    const batches = this.#search(types).events(Math.max(from, this.start), Math.min(to, this.head), onDeleted)
+    for await (const found of batches)
+      yield found.map(({ token, event: stored }) => ({
         token,
-        stored: event,
-        event: asAggregateEvent(name, event, token)
+        stored,
+        event: asAggregateEvent(name, stored, token)
       }))
   }
 

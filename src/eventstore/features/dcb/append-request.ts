@@ -55,9 +55,7 @@ export class AppendRequest {
       throw new ServerError(
         'AXONIQ-0001',
         'An append may have only one condition. Combine all criteria into a single condition',
-        {
-          status: GrpcStatus.INVALID_ARGUMENT
-        }
+        { status: GrpcStatus.INVALID_ARGUMENT }
       )
     this.#bytes += bytes.length
     throwIfRefused(checkTransactionSize(this.events.length, this.#bytes, this.limits))

@@ -28,10 +28,7 @@ export class ConditionalAppends {
   retries = 0
 
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      'options' | 'limits' | 'header' | 'propose' | 'caughtUp' | 'currentLastToken' | 'createTimeSlicer'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {
@@ -81,11 +78,8 @@ export class ConditionalAppends {
       ? now
       : await this.slowChecks.measure(condition, () => this.#check(condition, slicer, since))
     if ('conflict' in checked) return checked
-    const entry = encodeAppendIf(
-      this.store.header(DcbEntry.appendIf),
-      { checked, condition: condition?.bytes },
-      events
-    )
+    const header = this.store.header(DcbEntry.appendIf)
+    const entry = encodeAppendIf(header, { checked, condition: condition?.bytes }, events)
     const { proposed } = this.#state
     if (condition !== undefined) proposed.set(entry, condition)
     try {

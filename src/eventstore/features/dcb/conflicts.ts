@@ -23,13 +23,8 @@ export class ConflictMonitor {
   /** Records a conflict and returns the error for the client. */
   reject(token: number, marker: number): ServerError {
     this.record(token, marker)
-    return new ServerError(
-      'AXONIQ-0001',
-      `Event ${token} violates the append condition with marker ${marker}`,
-      {
-        description: CONDITION_NOT_MET
-      }
-    )
+    const message = `Event ${token} violates the append condition with marker ${marker}`
+    return new ServerError('AXONIQ-0001', message, { description: CONDITION_NOT_MET })
   }
 
   /** Records a conflict. Conflicts are routine, so at most one per second is logged at info level. */

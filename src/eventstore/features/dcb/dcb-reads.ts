@@ -18,18 +18,7 @@ export class DcbReads {
   readonly #streams = new Set<AbortController>()
 
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      | 'name'
-      | 'options'
-      | 'streamsEnded'
-      | 'caughtUp'
-      | 'firstToken'
-      | 'lastToken'
-      | 'currentLastToken'
-      | 'createTimeSlicer'
-      | 'addReader'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {

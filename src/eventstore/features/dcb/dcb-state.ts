@@ -55,10 +55,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly #cancellation = { cancelled: false }
 
   constructor(
-    readonly context: Pick<
-      StateCore,
-      'options' | 'segments' | 'overlay' | 'keySpace' | 'storeEvents' | 'tokenAt'
-    >,
+    readonly context: StateCore,
     saved: SavedTagChanges | undefined,
     private readonly needs: DcbStateNeeds
   ) {
@@ -230,11 +227,8 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
       this.#prepared = {}
       return undefined
     }
-    return this.findConflict(
-      condition,
-      checked,
-      new TimeSlicer(this.#cancellation, this.context.options.clock)
-    ).then(conflict => {
+    const slicer = new TimeSlicer(this.#cancellation, this.context.options.clock)
+    return this.findConflict(condition, checked, slicer).then(conflict => {
       if (conflict === undefined) this.#prepared = {}
       else if (conflict < this.transformedBefore)
         this.#prepared = { refusal: { conflict, isUnchecked: true } }

@@ -23,12 +23,8 @@ export async function findTransaction(
   { from, slicer }: { readonly from: number; readonly slicer: TimeSlicer }
 ): Promise<AppendResult | undefined> {
   const first = events[0]!
-  const terms = eventTerms(first)
-  const search = new TagSearch(
-    { segments, index },
-    [{ names: terms.slice(0, 1), tags: terms.slice(1) }],
-    slicer
-  )
+  const [name, ...tags] = eventTerms(first)
+  const search = new TagSearch({ segments, index }, [{ names: [name!], tags }], slicer)
   for await (const found of search.events(from, segments.nextToken - events.length + 1)) {
     for (const { token, event } of found) {
       if (isSameEvent(event, first) && (await areStoredAt(segments, token, events)))

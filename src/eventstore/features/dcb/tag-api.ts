@@ -14,10 +14,7 @@ const SEQUENCE = 8
 /** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
 export class TagApi {
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      'name' | 'header' | 'propose' | 'firstToken' | 'currentLastToken'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {}

@@ -225,12 +225,9 @@ export class TagSearch {
     let candidates = stored
     const requestedTags = this.scope.ignoresAddedTags ? [] : criteria.flatMap(({ tags }) => tags)
     for (const tag of new Set(requestedTags)) {
-      const added = await changes.tokensWithAddedTag(tag, { ...range, to: completeUpTo(candidates, range) })
-      candidates = mergeMatches(
-        candidates,
-        added.map(token => ({ token })),
-        range.limit
-      )
+      const tokens = await changes.tokensWithAddedTag(tag, { ...range, to: completeUpTo(candidates, range) })
+      const added = tokens.map(token => ({ token }))
+      candidates = mergeMatches(candidates, added, range.limit)
       if (slicer.spend(WorkCost.key)) await slicer.pause()
     }
     const cost = WorkCost.key + termCount(criteria)

@@ -1,7 +1,7 @@
 import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
+import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
@@ -18,7 +18,7 @@ export interface KeyedSnapshotNeeds {
 /** Implements the RPCs of the DcbSnapshotStore service. */
 export class KeyedSnapshotApi {
   constructor(
-    private readonly store: Pick<StoreCore, 'limits' | 'header' | 'propose' | 'caughtUp'>,
+    private readonly store: StoreCore,
     private readonly state: LiveState<KeyedSnapshotState>,
     private readonly needs: KeyedSnapshotNeeds
   ) {}
@@ -76,6 +76,6 @@ export const keyedSnapshotFeature = defineFeature({
   name: 'keyedSnapshots',
   entryKinds: KeyedSnapshotEntry,
   keyKinds: KeyedSnapshotKey,
-  open: (context: StateCore) => new KeyedSnapshotState(context.overlay, context.keySpace),
+  open: context => new KeyedSnapshotState(context.overlay, context.keySpace),
   serve: (store, state, needs: KeyedSnapshotNeeds) => new KeyedSnapshotApi(store, state, needs)
 })

@@ -37,10 +37,7 @@ export type RetentionProgress = Pick<
  */
 export class RetentionApi {
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      'options' | 'featureVersion' | 'streamsEnded' | 'header' | 'createTimeSlicer'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<RetentionState>
   ) {}
 

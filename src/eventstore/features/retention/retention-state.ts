@@ -71,10 +71,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #services: MemberServices | undefined
 
   constructor(
-    readonly context: Pick<
-      StateCore,
-      'options' | 'segments' | 'overlay' | 'keySpace' | 'sealSegment' | 'deleteEventsBefore'
-    >,
+    readonly context: StateCore,
     private saved = UNUSED,
     readonly needs: RetentionStateNeeds
   ) {

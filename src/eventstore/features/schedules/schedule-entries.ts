@@ -1,7 +1,9 @@
 /** The log entry kinds of the schedule feature. */
 export const ScheduleEntry = {
   schedule: 3,
+  /** Body: the schedule token, in UTF-8. */
   cancel: 4,
+  /** Body: the schedule token, in UTF-8. The publication time is the entry's `storedAtMs`. */
   fire: 5,
   /** Like `schedule`, but reuses the event of the schedule that it replaces. Used only in DCB contexts. */
   move: 13
@@ -31,15 +33,6 @@ export function decodeScheduleBody(body: Buffer): ScheduleBody {
     dueMs: body.readDoubleBE(replaces.end),
     event: body.subarray(replaces.end + 8)
   }
-}
-
-/** Encodes the body of a `cancel` or `fire` entry: the schedule token. The publication time is the entry's `storedAtMs`. */
-export function encodeTokenBody(token: string): Buffer {
-  return Buffer.from(token, 'utf8')
-}
-
-export function decodeTokenBody(body: Buffer): string {
-  return body.toString('utf8')
 }
 
 function encodeText(text: string): Buffer[] {

@@ -12,7 +12,7 @@ import { encodeEntry } from '../../core/entry.js'
 import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { encodeScheduleBody, encodeTokenBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
+import { encodeScheduleBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { recoverSchedules } from './schedule-recovery.js'
 import { ScheduleState, type ScheduleStateNeeds } from './schedule-state.js'
 import { ScheduleKey } from './schedule-store.js'
@@ -28,7 +28,7 @@ export interface ScheduleNeeds {
 /** Implements the RPCs of the EventScheduler and DcbEventScheduler services. */
 export class ScheduleApi {
   constructor(
-    private readonly store: Pick<StoreCore, 'options' | 'limits' | 'stats' | 'header' | 'propose'>,
+    private readonly store: StoreCore,
     private readonly state: LiveState<ScheduleState>,
     private readonly needs: ScheduleNeeds
   ) {}
@@ -36,11 +36,6 @@ export class ScheduleApi {
   /** Number of events waiting to be published. */
   get count(): number {
     return this.state.current.stored.count
-  }
-
-  /** Returns the first `limit` pending schedules known to this node, earliest first. */
-  upcoming(limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
-    return this.state.read(({ stored }) => stored.due(Number.MAX_SAFE_INTEGER, limit))
   }
 
   /** Schedules an event and returns its schedule token (EventScheduler.ScheduleEvent and RescheduleEvent). */
@@ -72,12 +67,12 @@ export class ScheduleApi {
 
   /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */
   async cancel(token: string): Promise<void> {
-    await this.#propose(ScheduleEntry.cancel, encodeTokenBody(token))
+    await this.#propose(ScheduleEntry.cancel, Buffer.from(token))
   }
 
   /** Publishes a due event. Returns an error if the event can never be published. */
   async fire(token: string): Promise<ServerError | undefined> {
-    const result = await this.#propose(ScheduleEntry.fire, encodeTokenBody(token))
+    const result = await this.#propose(ScheduleEntry.fire, Buffer.from(token))
     if (result instanceof ServerError) return result
     this.store.stats.appends.rate.mark()
     return undefined

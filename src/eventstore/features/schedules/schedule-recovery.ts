@@ -3,7 +3,7 @@ import { iterateEvents } from '../../../storage/index.js'
 import { withoutMarker, withPublishTime } from '../../core/append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureRecovery, LostEntries } from '../../core/feature.js'
-import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
+import { decodeScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
 
 /**
@@ -14,7 +14,7 @@ export async function recoverSchedules(
   lost: LostEntries,
   count: number
 ): Promise<FeatureRecovery<number> | undefined> {
-  const schedules = new ScheduleStore({ keySpace: lost.keySpace, state: lost.overlay }, count)
+  const schedules = new ScheduleStore(lost, count)
   for await (const { data } of lost.remaining()) await replay(schedules, data)
   if (schedules.count === 0) return undefined
   const pending = await tokensByEvent(schedules, lost.newestAtMs)
@@ -26,7 +26,7 @@ export async function recoverSchedules(
       const token = event === undefined ? undefined : pending.get(fingerprint(event))?.shift()
       if (token === undefined) return undefined
       published.push(token)
-      return { kind: ScheduleEntry.fire, body: encodeTokenBody(token) }
+      return { kind: ScheduleEntry.fire, body: Buffer.from(token) }
     },
     async finish() {
       for (const token of published) await remove(schedules, token)
@@ -43,7 +43,7 @@ async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
     await schedules.prepare(schedule.replaces)
     schedules.replace(schedule, kind === ScheduleEntry.move)
   } else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
-    await remove(schedules, decodeTokenBody(body))
+    await remove(schedules, body.toString())
 }
 
 /**

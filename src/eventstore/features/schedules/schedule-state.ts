@@ -10,7 +10,7 @@ import {
 import { scanFrames } from '../../core/append/transaction-scan.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
-import { decodeScheduleBody, decodeTokenBody, ScheduleEntry } from './schedule-entries.js'
+import { decodeScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
 
 export interface ScheduleStateNeeds {
@@ -28,26 +28,26 @@ export class ScheduleState implements FeatureState<number> {
   onScheduled: ((dueMs: number) => void) | undefined
 
   constructor(
-    private readonly context: Pick<StateCore, 'overlay' | 'keySpace' | 'index'>,
+    private readonly context: StateCore,
     count: number,
     private readonly needs: ScheduleStateNeeds
   ) {
-    this.stored = new ScheduleStore({ keySpace: context.keySpace, state: context.overlay }, count)
+    this.stored = new ScheduleStore(context, count)
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     const body = entryBody(data)
     if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move)
       return this.stored.prepare(decodeScheduleBody(body).replaces)
-    if (kind === ScheduleEntry.cancel) return this.stored.prepare(decodeTokenBody(body))
-    return this.#prepareFire(decodeTokenBody(body))
+    if (kind === ScheduleEntry.cancel) return this.stored.prepare(body.toString())
+    return this.#prepareFire(body.toString())
   }
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
     const body = entryBody(entry.data)
     if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) return this.#schedule(kind, body)
-    if (kind === ScheduleEntry.cancel) return this.stored.remove(decodeTokenBody(body)) !== undefined
-    return this.#fire(entry, storedAtMs, decodeTokenBody(body))
+    if (kind === ScheduleEntry.cancel) return this.stored.remove(body.toString()) !== undefined
+    return this.#fire(entry, storedAtMs, body.toString())
   }
 
   save(): number {
@@ -76,11 +76,7 @@ export class ScheduleState implements FeatureState<number> {
     const event = withPublishTime(scheduled.event, storedAtMs)
     const isConverted = isClassic(event) && this.needs.aggregates.classicEnd !== undefined
     const frames = encodeEventFrames([isConverted ? encodePositioned(event) : event])
-    const result = this.needs.aggregates.append(entry, {
-      storedAtMs,
-      frames,
-      scan: scanFrames(frames, 1)
-    })
+    const result = this.needs.aggregates.append(entry, { storedAtMs, frames, scan: scanFrames(frames, 1) })
     if (result instanceof ServerError) {
       this.stored.fail(scheduled, result.message)
       return result

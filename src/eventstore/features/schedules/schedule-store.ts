@@ -1,5 +1,5 @@
+import type { StateCore } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
-import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { ScheduleBody } from './schedule-entries.js'
 
 /** The state store key kinds of the schedule feature. */
@@ -23,14 +23,10 @@ export class ScheduleStore {
   readonly #loaded = new Map<string, ScheduledEvent | undefined>()
 
   constructor(
-    private readonly options: { readonly keySpace: number; readonly state: StateOverlay },
-    private pendingCount: number
+    private readonly context: Pick<StateCore, 'overlay' | 'keySpace'>,
+    /** Number of events waiting to be published. */
+    public count: number
   ) {}
-
-  /** Number of events waiting to be published. */
-  get count(): number {
-    return this.pendingCount
-  }
 
   /**
    * Loads a schedule for the next entry, and returns undefined if it is already in memory. Either way it is cached here, because a
@@ -38,7 +34,7 @@ export class ScheduleStore {
    */
   prepare(token: string): Promise<void> | undefined {
     if (token === '') return undefined
-    const value = this.options.state.peek(this.#bucket(), Buffer.from(token, 'utf8'))
+    const value = this.context.overlay.peek(this.#bucket(), Buffer.from(token, 'utf8'))
     if (value === undefined) return this.#load(token)
     this.#cache(token, value)
     return undefined
@@ -46,17 +42,17 @@ export class ScheduleStore {
 
   /** Returns a prepared schedule, or undefined if it is no longer pending. */
   find(token: string): ScheduledEvent | undefined {
-    const value = this.options.state.peek(this.#bucket(), Buffer.from(token, 'utf8'))
+    const value = this.context.overlay.peek(this.#bucket(), Buffer.from(token, 'utf8'))
     const found =
       value === undefined ? this.#loaded.get(token) : value === null ? undefined : decode(token, value)
     return found?.failure === '' ? found : undefined
   }
 
   put(scheduled: ScheduledEvent): void {
-    this.options.state.put(this.#bucket(), Buffer.from(scheduled.token, 'utf8'), encode(scheduled))
+    this.context.overlay.put(this.#bucket(), Buffer.from(scheduled.token, 'utf8'), encode(scheduled))
     if (scheduled.failure !== '') return
-    this.options.state.put(this.#dueBucket(), dueSuffix(scheduled), EMPTY)
-    this.pendingCount++
+    this.context.overlay.put(this.#dueBucket(), dueSuffix(scheduled), EMPTY)
+    this.count++
   }
 
   /** Removes and returns a prepared schedule. Returns undefined if the token is unknown, or was already published or cancelled. */
@@ -64,9 +60,9 @@ export class ScheduleStore {
     const scheduled = this.find(token)
     this.#loaded.delete(token)
     if (scheduled === undefined) return undefined
-    this.options.state.delete(this.#bucket(), Buffer.from(token, 'utf8'))
-    this.options.state.delete(this.#dueBucket(), dueSuffix(scheduled))
-    this.pendingCount--
+    this.context.overlay.delete(this.#bucket(), Buffer.from(token, 'utf8'))
+    this.context.overlay.delete(this.#dueBucket(), dueSuffix(scheduled))
+    this.count--
     return scheduled
   }
 
@@ -88,15 +84,13 @@ export class ScheduleStore {
 
   /** Returns up to `limit` schedules that are due before `untilMs`, earliest first. */
   async due(untilMs: number, limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
-    const items = await this.options.state.range(this.#dueBucket(), {
-      lt: encodeOrdered(Math.max(0, untilMs)),
-      limit
-    })
+    const range = { lt: encodeOrdered(Math.max(0, untilMs)), limit }
+    const items = await this.context.overlay.range(this.#dueBucket(), range)
     return items.map(item => ({ dueMs: decodeOrdered(item.suffix), token: item.suffix.toString('utf8', 8) }))
   }
 
   async #load(token: string): Promise<void> {
-    this.#cache(token, await this.options.state.get(this.#bucket(), Buffer.from(token, 'utf8')))
+    this.#cache(token, await this.context.overlay.get(this.#bucket(), Buffer.from(token, 'utf8')))
   }
 
   #cache(token: string, value: Buffer | null | undefined): void {
@@ -105,11 +99,11 @@ export class ScheduleStore {
   }
 
   #bucket(): Buffer {
-    return contextBucket(ScheduleKey.schedule, this.options.keySpace)
+    return contextBucket(ScheduleKey.schedule, this.context.keySpace)
   }
 
   #dueBucket(): Buffer {
-    return contextBucket(ScheduleKey.due, this.options.keySpace)
+    return contextBucket(ScheduleKey.due, this.context.keySpace)
   }
 }
 

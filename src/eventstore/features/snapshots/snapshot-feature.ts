@@ -32,7 +32,7 @@ export interface SnapshotNeeds {
 /** Implements the snapshot RPCs of the EventStore service. */
 export class SnapshotApi {
   constructor(
-    private readonly store: Pick<StoreCore, 'limits' | 'featureVersion' | 'header' | 'propose' | 'caughtUp'>,
+    private readonly store: StoreCore,
     private readonly state: LiveState<SnapshotState>,
     private readonly needs: SnapshotNeeds
   ) {}

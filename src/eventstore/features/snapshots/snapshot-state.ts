@@ -3,7 +3,6 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateCore } from '../../core/feature.js'
-import { CACHED_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
 import { SnapshotStore } from './snapshot-store.js'
 
 /** The log entry kinds for aggregate snapshots. The body of both is the snapshot as an encoded `Event`. */
@@ -38,19 +37,11 @@ export class SnapshotState implements FeatureState<number> {
   readonly stored: SnapshotStore
 
   constructor(
-    private readonly context: Pick<
-      StateCore,
-      'options' | 'overlay' | 'keySpace' | 'index' | 'featureVersion'
-    >,
+    private readonly context: StateCore,
     count: number,
     private readonly needs: SnapshotStateNeeds
   ) {
-    const { keySpace, overlay } = context
-    const budget = context.options.indexMemory.aggregateCacheBudget
-    this.stored = new SnapshotStore(
-      { keySpace, state: overlay, knownMax: CACHED_AGGREGATES_MAX, budget },
-      count
-    )
+    this.stored = new SnapshotStore(context, count)
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {

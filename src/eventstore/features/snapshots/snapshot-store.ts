@@ -1,6 +1,6 @@
-import type { CacheBudget } from '../../../storage/index.js'
+import type { StateCore } from '../../core/feature.js'
+import { CACHED_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
 import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
-import type { StateOverlay } from '../../core/state/state-overlay.js'
 
 /** The state store key kinds for aggregate snapshots. */
 export const SnapshotKey = {
@@ -32,29 +32,17 @@ export class SnapshotStore {
   readonly #watchers = new Set<(aggregateId: string, sequenceNumber: number) => void>()
 
   constructor(
-    private readonly options: {
-      readonly keySpace: number
-      readonly state: StateOverlay
-      readonly knownMax: number
-      readonly budget: CacheBudget
-    },
+    private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>,
     /** Total number of snapshots ever stored. While it is zero, lookups are skipped. */
-    private stored: number
+    public count: number
   ) {}
 
-  get count(): number {
-    return this.stored
-  }
-
   put(aggregateId: string, sequenceNumber: number, event: Buffer): void {
-    const { keySpace, state } = this.options
-    state.put(
-      aggregateBucket(SnapshotKey.snapshot, keySpace, aggregateId),
-      encodeOrdered(sequenceNumber),
-      event
-    )
-    state.put(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'), PRESENT)
-    this.stored++
+    const { keySpace, overlay } = this.context
+    const bucket = aggregateBucket(SnapshotKey.snapshot, keySpace, aggregateId)
+    overlay.put(bucket, encodeOrdered(sequenceNumber), event)
+    overlay.put(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'), PRESENT)
+    this.count++
     this.#remember(aggregateId, true)
     for (const watcher of this.#watchers) watcher(aggregateId, sequenceNumber)
   }
@@ -68,13 +56,13 @@ export class SnapshotStore {
   /** Returns up to `limit` ids of aggregates that have snapshots, in byte order, starting after `after` if it is given. */
   async aggregates(after: string | undefined, limit: number): Promise<string[]> {
     const range = after === undefined ? { limit } : { gte: Buffer.from(`${after}\0`), limit }
-    const items = await this.options.state.range(this.#presenceBucket(), range)
+    const items = await this.context.overlay.range(this.#presenceBucket(), range)
     return items.map(({ suffix }) => suffix.toString())
   }
 
   /** Returns the newest snapshot with a sequence number of at most `to`. */
   async newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
-    if (this.stored === 0) return undefined
+    if (this.count === 0) return undefined
     const present = this.#presenceCache.get(aggregateId) ?? (await this.#loadPresence(aggregateId))
     if (!present) return undefined
     const [newest] = await this.range(aggregateId, { from: 0, to, limit: 1 })
@@ -83,9 +71,9 @@ export class SnapshotStore {
 
   /** Returns an aggregate's snapshots in a range, newest first. */
   async range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
-    if (this.stored === 0 || range.to < range.from) return []
-    const bucket = aggregateBucket(SnapshotKey.snapshot, this.options.keySpace, aggregateId)
-    const items = await this.options.state.range(bucket, {
+    if (this.count === 0 || range.to < range.from) return []
+    const bucket = aggregateBucket(SnapshotKey.snapshot, this.context.keySpace, aggregateId)
+    const items = await this.context.overlay.range(bucket, {
       gte: encodeOrdered(range.from),
       lt: encodeOrdered(Math.min(range.to, Number.MAX_SAFE_INTEGER - 1) + 1),
       reverse: true,
@@ -95,29 +83,28 @@ export class SnapshotStore {
   }
 
   close(): void {
-    this.options.budget.remove(this.#clearPresenceCache)
+    this.context.options.indexMemory.aggregateCacheBudget.remove(this.#clearPresenceCache)
   }
 
   /** Uses a point read, so that the state store's Bloom filter can rule out the many aggregates that have no snapshots. */
   async #loadPresence(aggregateId: string): Promise<boolean> {
-    const before = this.stored
-    const value = await this.options.state.get(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'))
-    if (before === this.stored) this.#remember(aggregateId, value !== undefined)
+    const before = this.count
+    const value = await this.context.overlay.get(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'))
+    if (before === this.count) this.#remember(aggregateId, value !== undefined)
     return value !== undefined
   }
 
   #presenceBucket(): Buffer {
-    return contextBucket(SnapshotKey.presence, this.options.keySpace)
+    return contextBucket(SnapshotKey.presence, this.context.keySpace)
   }
 
   #remember(aggregateId: string, present: boolean): void {
     this.#presenceCache.delete(aggregateId)
     this.#presenceCache.set(aggregateId, present)
-    this.options.budget.update(this.#clearPresenceCache, this.#presenceCache.size)
-    if (this.#presenceCache.size <= this.options.knownMax) return
-    for (const oldest of this.#presenceCache.keys()) {
-      this.#presenceCache.delete(oldest)
-      return
-    }
+    const { aggregateCacheBudget } = this.context.options.indexMemory
+    aggregateCacheBudget.update(this.#clearPresenceCache, this.#presenceCache.size)
+    if (this.#presenceCache.size <= CACHED_AGGREGATES_MAX) return
+    const [oldest] = this.#presenceCache.keys()
+    this.#presenceCache.delete(oldest!)
   }
 }

@@ -46,13 +46,8 @@ function policyNamed(name: string): (parameters: readonly string[]) => HashFunct
 }
 
 /** Parameters come in groups of four. Only the last group's fallback policy is used, and any remaining values are its parameters. */
-function byProperty([
-  formatName = '',
-  payloadType,
-  path,
-  fallback = '',
-  ...rest
-]: readonly string[]): SequencingPolicy {
+function byProperty(parameters: readonly string[]): SequencingPolicy {
+  const [formatName = '', payloadType, path, fallback = '', ...rest] = parameters
   const format = formatOf(formatName)
   if (format === undefined || !payloadType || !path)
     throw invalidRequestError(

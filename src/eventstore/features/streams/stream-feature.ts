@@ -3,11 +3,10 @@ import type {
   InitializationProperties,
   ResetStreamConfiguration
 } from '../../../wire/generated/persistent-streams.js'
-import { ServerError } from '../../../wire/index.js'
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type LeaderWork, type StoreCore } from '../../core/feature.js'
+import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import type { Consumer, ConsumerSink } from './delivery/consumer.js'
+import { throwIfRefused } from '../../core/storage-error.js'
 import { DeliveryManager } from './delivery/delivery-manager.js'
 import { EventPartitioner } from './event-partitioner.js'
 import { invalidRequestError } from './stream-errors.js'
@@ -32,64 +31,15 @@ const DEFINITION_LENGTH_MAX = 32_768
  * Implements the RPCs of PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511.
  */
 export class StreamApi {
-  readonly #deliveries: DeliveryManager
+  /** Delivers the streams to their clients while this node is the leader. */
+  readonly deliveries: DeliveryManager
 
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      | 'name'
-      | 'options'
-      | 'streamsEnded'
-      | 'header'
-      | 'propose'
-      | 'caughtUp'
-      | 'requireFeatureVersion'
-      | 'firstToken'
-      | 'lastToken'
-      | 'tokenAt'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<StreamState>,
     readonly options: StreamOptions
   ) {
-    this.#deliveries = new DeliveryManager(store, state, options, change => this.propose(change))
-  }
-
-  /** Whether this node delivers the context's streams. */
-  get isLeader(): boolean {
-    return this.#deliveries.isLeader
-  }
-
-  /** Number of streams that this node is delivering or still has to store progress for. */
-  get activeCount(): number {
-    return this.#deliveries.size
-  }
-
-  /** Counters since the context was opened on this node. */
-  get stats(): Readonly<DeliveryManager['counts']> {
-    return this.#deliveries.counts
-  }
-
-  /** Starts accepting clients. The core calls this when the node becomes the leader. */
-  lead(): LeaderWork {
-    return this.#deliveries.lead()
-  }
-
-  /**
-   * Adds a client to a stream. Call `ready` first. Throws if the stream is unknown or has too many clients, or if this node is not the
-   * leader.
-   */
-  join(id: string, clientId: string, sink: ConsumerSink): Consumer {
-    return this.#deliveries.join(id, clientId, sink)
-  }
-
-  /** Revokes all leases before the node shuts down. Resolves once they have been released. */
-  revokeAll(): Promise<void> {
-    return this.#deliveries.revokeAll()
-  }
-
-  /** Stores the progress that clients have reported on all streams. Never rejects. */
-  flush(): Promise<void> {
-    return this.#deliveries.flush()
+    this.deliveries = new DeliveryManager(store, state, options, change => this.propose(change))
   }
 
   /** Resolves once this node has caught up with all stream changes. Rejects while any member runs a version without persistent streams. */
@@ -119,14 +69,8 @@ export class StreamApi {
     this.#checkSegments(segments)
     checkDefinition(definition)
     await new EventPartitioner(definition, this.options.selector).check()
-    return this.#administer({
-      kind: 'create',
-      id,
-      definition,
-      segments,
-      position,
-      streamsMax: this.options.streamsMax
-    })
+    const { streamsMax } = this.options
+    return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
   }
 
   /** Renames or resizes a stream. An empty name or a segment count of 0 leaves that property unchanged. */
@@ -134,7 +78,7 @@ export class StreamApi {
     if (name !== '') checkName('name', name)
     if (segments !== 0) this.#checkSegments(segments)
     await this.ready()
-    await this.#deliveries.get(id)?.progress.flush()
+    await this.deliveries.get(id)?.progress.flush()
     await this.#administer({ kind: 'update', id, name, segments })
   }
 
@@ -159,13 +103,13 @@ export class StreamApi {
   /** Returns the status of all streams, after flushing pending acknowledgements so that the result reflects them. */
   async list(): Promise<StreamStatus[]> {
     await this.ready()
-    await this.flush()
+    await this.deliveries.flush()
     return this.statuses()
   }
 
   /** Returns the status of all streams, sorted by id, without a read barrier. Only the leader has client information. */
   statuses(): StreamStatus[] {
-    return streamStatuses(this.store, this.state.current, this.#deliveries)
+    return streamStatuses(this.store, this.state.current, this.deliveries)
   }
 
   async propose(change: StreamChange): Promise<boolean> {
@@ -173,7 +117,7 @@ export class StreamApi {
     const result = await store.propose(
       encodeEntry(store.header(StreamEntry.change), Buffer.from(JSON.stringify(change)))
     )
-    if (result instanceof ServerError) throw result
+    throwIfRefused(result)
     return result === true
   }
 
@@ -245,7 +189,7 @@ export const streamFeature = defineFeature({
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
   serve: (store, state, needs: { readonly options: StreamOptions }) =>
     new StreamApi(store, state, needs.options),
-  lead: ({ api }) => api.lead()
+  lead: ({ api }) => api.deliveries.lead()
 })
 
 /** Summarizes the streams of the contexts that this node leads, for the dashboard. */

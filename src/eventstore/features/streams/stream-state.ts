@@ -38,8 +38,6 @@ export type StreamChange = { readonly id: string } & (
   | { readonly kind: 'delete' }
 )
 
-type StreamContext = Pick<StateCore, 'options' | 'segments' | 'overlay' | 'keySpace'>
-
 /**
  * Holds all persistent streams of a context in memory. Its checkpoint value is the newest generation, or undefined before the first stream.
  */
@@ -49,11 +47,11 @@ export class StreamState implements FeatureState<number | undefined> {
   onChanged: ((id: string) => void) | undefined
 
   private constructor(
-    readonly context: StreamContext,
+    readonly context: StateCore,
     private generation: number
   ) {}
 
-  static async open(context: StreamContext, generation = 0): Promise<StreamState> {
+  static async open(context: StateCore, generation = 0): Promise<StreamState> {
     const state = new StreamState(context, generation)
     if (generation === 0) return state
     const records = await context.overlay.range(state.#bucket('record'), {})
@@ -89,13 +87,8 @@ export class StreamState implements FeatureState<number | undefined> {
     return this.generation === 0 ? undefined : this.generation
   }
 
-  #create({
-    id,
-    definition,
-    segments,
-    position,
-    streamsMax
-  }: Extract<StreamChange, { kind: 'create' }>): true | ServerError {
+  #create(change: Extract<StreamChange, { kind: 'create' }>): true | ServerError {
+    const { id, definition, segments, position, streamsMax } = change
     if (this.records.size >= streamsMax)
       return new ServerError(
         'AXONIQ-2311',

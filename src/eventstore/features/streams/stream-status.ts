@@ -25,13 +25,8 @@ export function streamStatuses(
       const lease = found?.generation === generation ? found : undefined
       const passed = Math.max(lease?.passedToken ?? position, store.firstToken() - 1)
       const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
-      return {
-        segment,
-        position,
-        lag: Math.max(0, store.lastToken() - passed),
-        clientId,
-        error: errors[segment] ?? ''
-      }
+      const lag = Math.max(0, store.lastToken() - passed)
+      return { segment, position, lag, clientId, error: errors[segment] ?? '' }
     })
     return { id, ...definition, clients: delivery?.clients ?? 0, segments }
   })

@@ -1,19 +1,14 @@
 import { ReturnedSegments } from '../../core/preserved/returned-segments.js'
 import { quarantineForReplica } from '../../core/removal/quarantine.js'
-import { contextBucket, otherKeySpace, prefixEnd } from '../../core/state/keys.js'
+import { bucketRange, otherKeySpace } from '../../core/state/keys.js'
 import type { WorkerEnvironment } from './segment-rewrite.js'
 
 /**
  * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until
  * none remains in quarantine.
  */
-export async function eraseOldContent({
-  context,
-  waiter,
-  checkpointer,
-  isCopying,
-  discardReceived
-}: WorkerEnvironment): Promise<void> {
+export async function eraseOldContent(environment: WorkerEnvironment): Promise<void> {
+  const { context, waiter, checkpointer, isCopying, discardReceived } = environment
   const { keySpace, options, segments } = context
   const isErased = await options.sequencer.beginErasure?.(options.group)
   await waiter.until(
@@ -40,8 +35,7 @@ export async function eraseOldContent({
   for (const kind of options.schema.eventKeyKinds) {
     for (const space of [keySpace, otherKeySpace(keySpace)]) {
       waiter.throwIfStopped()
-      const gte = contextBucket(kind, space)
-      await options.store.compact({ gte, lt: prefixEnd(gte) })
+      await options.store.compact(bucketRange(kind, space))
     }
   }
 }

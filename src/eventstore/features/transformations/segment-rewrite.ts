@@ -25,11 +25,8 @@ export async function rewriteSegments(environment: WorkerEnvironment, item: Back
   const { from, to } = transformation.extent
   for (;;) {
     environment.waiter.throwIfStopped()
-    const { changes } = await stored.changes(
-      transformation,
-      Math.max(item.rewrittenTo, segments.firstToken),
-      to
-    )
+    const start = Math.max(item.rewrittenTo, segments.firstToken)
+    const { changes } = await stored.changes(transformation, start, to)
     if (changes[0] === undefined) break
     const { token } = changes[0]
     if (token < segments.firstToken) continue

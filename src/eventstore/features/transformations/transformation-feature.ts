@@ -58,10 +58,7 @@ export class TransformationApi {
   readonly #throttle: Throttle
 
   constructor(
-    private readonly store: Pick<
-      StoreCore,
-      'name' | 'options' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'requireFeatureVersion'
-    >,
+    private readonly store: StoreCore,
     private readonly state: LiveState<TransformationState>
   ) {
     this.#throttle = appendAwareThrottle(store)
@@ -107,11 +104,8 @@ export class TransformationApi {
     )
     const tokens = changes.map(({ token }) => token)
     const bounds = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
-    await proposeStep(
-      this.store,
-      { kind: 'change', ...expected, tokens, extent: bounds },
-      changes.map(({ event }) => event)
-    )
+    const events = changes.map(({ event }) => event)
+    await proposeStep(this.store, { kind: 'change', ...expected, tokens, extent: bounds }, events)
     this.#throttle.charge(clock.monotonicMs() - startedMs)
     return changes.length
   }

@@ -45,10 +45,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   #worker: TransformationWorker | undefined
 
   constructor(
-    readonly context: Pick<
-      StateCore,
-      'options' | 'segments' | 'manifest' | 'overlay' | 'keySpace' | 'sealSegment'
-    >,
+    readonly context: StateCore,
     public saved = UNUSED,
     private readonly needs: TransformationStateNeeds
   ) {

@@ -1,5 +1,5 @@
 import type { StateCore } from '../../core/feature.js'
-import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import { contextBucket, decodeOrdered, encodeOrdered, writeKey } from '../../core/state/keys.js'
 import type { Transformation } from './transformation.js'
 
 /** The state store key kind for transformations. The byte after the key space selects a `Section`. */
@@ -38,11 +38,8 @@ export class TransformationStore {
   constructor(private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>) {}
 
   putFinished(ended: Transformation): void {
-    this.context.overlay.put(
-      this.#bucket(Section.ended),
-      encodeOrdered(ended.number),
-      Buffer.from(JSON.stringify(ended))
-    )
+    const value = Buffer.from(JSON.stringify(ended))
+    this.context.overlay.put(this.#bucket(Section.ended), encodeOrdered(ended.number), value)
   }
 
   /** Returns up to `limit` transformations with a lower number, newest first. */
@@ -87,9 +84,8 @@ export class TransformationStore {
   }
 
   putErased(compaction: number): Promise<void> {
-    const batch = this.context.options.store.batch()
-    batch.put(this.#bucket(Section.erased), this.#erasureMarker(compaction))
-    return batch.write({ sync: true })
+    const { store } = this.context.options
+    return writeKey(store, this.#bucket(Section.erased), this.#erasureMarker(compaction), { sync: true })
   }
 
   /**
@@ -101,10 +97,8 @@ export class TransformationStore {
   }
 
   #bucket(section: number): Buffer {
-    return Buffer.concat([
-      contextBucket(TransformationKey.transformation, this.context.keySpace),
-      Buffer.of(section)
-    ])
+    const bucket = contextBucket(TransformationKey.transformation, this.context.keySpace)
+    return Buffer.concat([bucket, Buffer.of(section)])
   }
 }
 

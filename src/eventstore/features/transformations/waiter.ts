@@ -49,15 +49,11 @@ export class Waiter {
         this.obstacle = reason
         this.store.options.log.warn({ context: this.store.name, reason }, 'a transformation is blocked')
       }
-      await this.#sleep(POLL_INTERVAL_MS)
+      this.throwIfStopped()
+      await sleep(this.store.options.clock, POLL_INTERVAL_MS, this.#stopped.signal)
+      this.throwIfStopped()
     }
     this.obstacle = undefined
     this.isOverdue = false
-  }
-
-  async #sleep(ms: number): Promise<void> {
-    this.throwIfStopped()
-    await sleep(this.store.options.clock, ms, this.#stopped.signal)
-    this.throwIfStopped()
   }
 }

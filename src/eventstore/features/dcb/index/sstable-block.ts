@@ -77,12 +77,8 @@ export class SSTableBlock {
     const freeBytes = BLOCK_BYTES - 2 * entries - postingsAt
     if (freeBytes < POSTING_BYTES) return 0
     if (!isSame) bytes.write(term, bytes.writeUInt16BE(term.length, start), 'latin1')
-    const copied = postings.copy(
-      bytes,
-      postingsAt,
-      0,
-      Math.min(postings.length, freeBytes - (freeBytes % POSTING_BYTES))
-    )
+    const fittingBytes = Math.min(postings.length, freeBytes - (freeBytes % POSTING_BYTES))
+    const copied = postings.copy(bytes, postingsAt, 0, fittingBytes)
     bytes.writeUInt16BE(postingsAt + copied, BLOCK_BYTES - 2 * entries)
     bytes.writeUInt16BE(entries, COUNT_AT)
     return copied

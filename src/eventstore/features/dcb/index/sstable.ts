@@ -48,10 +48,10 @@ export class SSTable implements PostingSource, SSTableRange {
   readonly firstToken: number
   readonly nextToken: number
   readonly level: number
+  filter!: TermBloomFilter
   readonly #cacheId: number
   readonly #reads = new InFlight()
   #root!: SSTableBlock
-  #filter!: TermBloomFilter
   #isClosed = false
 
   private constructor(private readonly options: SSTableOptions) {
@@ -64,16 +64,12 @@ export class SSTable implements PostingSource, SSTableRange {
   static async open(options: SSTableOptions): Promise<SSTable> {
     const table = new SSTable(options)
     table.#root = await table.#readBlock(ROOT_BLOCK)
-    table.#filter = await TermBloomFilter.read(options.file, table.bytes, options.seed).catch(
+    table.filter = await TermBloomFilter.read(options.file, table.bytes, options.seed).catch(
       (error: unknown) => {
         throw new UnusableTableError(table, error)
       }
     )
     return table
-  }
-
-  get filter(): TermBloomFilter {
-    return this.#filter
   }
 
   get path(): string {
@@ -85,7 +81,7 @@ export class SSTable implements PostingSource, SSTableRange {
   }
 
   mayContain(term: Term): boolean {
-    return this.#filter.mayContain(term)
+    return this.filter.mayContain(term)
   }
 
   postings(

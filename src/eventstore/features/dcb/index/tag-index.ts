@@ -68,7 +68,7 @@ export class TagIndex {
     private readonly segments: EventSegments,
     private readonly indexVersion: IndexVersion
   ) {
-    this.#catchUpSlicer = new TimeSlicer(this.#cancellation, options.clock)
+    this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
@@ -193,6 +193,10 @@ export class TagIndex {
     return this.segments.nextToken - this.#active.nextToken
   }
 
+  #createSlicer(): TimeSlicer {
+    return new TimeSlicer(this.#cancellation, this.options.clock)
+  }
+
   #wake(): void {
     if (this.#isOpen) for (const task of this.#tasks) task.wake()
   }
@@ -224,11 +228,8 @@ export class TagIndex {
     do {
       const positions: number[] = []
       const { firstToken, events } = await cursor.next(EVENTS_PER_STEP, BYTES_PER_STEP, positions)
-      if (
-        firstToken !== this.#active.nextToken ||
-        !events.every((event, i) => this.#add(event, positions[i]!))
-      )
-        break
+      if (firstToken !== this.#active.nextToken) break
+      if (!events.every((event, i) => this.#add(event, positions[i]!))) break
     } while (this.#unindexed > goal)
     if (this.#unindexed === 0) this.indexVersion.onCaughtUp()
     this.#wake()
@@ -242,11 +243,7 @@ export class TagIndex {
 
   async #flush(memtable: Memtable): Promise<void> {
     const range = { firstToken: memtable.firstToken, nextToken: memtable.nextToken, level: 0 }
-    const table = await this.#files.write(
-      range,
-      new TimeSlicer(this.#cancellation, this.options.clock),
-      writer => writer.addMemtable(memtable)
-    )
+    const table = await this.#files.write(range, this.#createSlicer(), writer => writer.addMemtable(memtable))
     if (this.#immutable[0] !== memtable) return this.#files.remove([table])
     this.#immutable.shift()
     this.#tables.push(table)
@@ -272,11 +269,7 @@ export class TagIndex {
     const first = tables[0]!
     const last = tables.at(-1)!
     const range = { firstToken: first.firstToken, nextToken: last.nextToken, level: first.level + 1 }
-    const merged = await this.#files.write(
-      range,
-      new TimeSlicer(this.#cancellation, this.options.clock),
-      writer => writer.addMerged(tables)
-    )
+    const merged = await this.#files.write(range, this.#createSlicer(), writer => writer.addMerged(tables))
     if (!this.#tables.includes(first) || !this.#tables.includes(last)) return this.#files.remove([merged])
     await this.#files.remove(this.#tables.splice(this.#tables.indexOf(first), tables.length, merged))
   }

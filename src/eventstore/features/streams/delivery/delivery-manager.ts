@@ -11,6 +11,7 @@ import { StreamDelivery, type StreamDeliveryNeeds } from './stream-delivery.js'
  * reconnect.
  */
 export class DeliveryManager implements StreamDeliveryNeeds {
+  /** Counters since the context was opened on this node. */
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
   readonly #byId = new Map<string, StreamDelivery>()
   /** When this node became the leader, and the newest generation at that time. */
@@ -27,6 +28,7 @@ export class DeliveryManager implements StreamDeliveryNeeds {
     return this.#leadership !== undefined
   }
 
+  /** Number of streams that this node is delivering or still has to store progress for. */
   get size(): number {
     return this.#byId.size
   }
@@ -51,6 +53,7 @@ export class DeliveryManager implements StreamDeliveryNeeds {
     }
   }
 
+  /** Adds a client to a stream. Call `StreamApi.ready` first. Throws if the stream is unknown or full, or this node is not the leader. */
   join(id: string, clientId: string, sink: ConsumerSink): Consumer {
     return (this.get(id) ?? this.#start(id)).add(clientId, sink)
   }
@@ -59,10 +62,12 @@ export class DeliveryManager implements StreamDeliveryNeeds {
     this.#byId.delete(id)
   }
 
+  /** Stores the progress that clients have reported on all streams. Never rejects. */
   async flush(): Promise<void> {
     await Promise.all([...this.#byId.values()].map(({ progress }) => progress.flush()))
   }
 
+  /** Revokes all leases before the node shuts down. Resolves once they have been released. */
   async revokeAll(): Promise<void> {
     this.#leadership = undefined
     await Promise.all([...this.#byId.values()].map(delivery => delivery.revokeAll()))
