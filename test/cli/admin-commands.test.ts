@@ -100,6 +100,26 @@ t.test('times out on a server that accepts the connection but never responds', a
   await t.rejects(call.get('/v1/backups', 200), /within 0.2 s/, 'a command can wait longer')
 })
 
+t.test('`stream` yields each event as `name` and `data`, which the commands of plugins rely on', async t => {
+  const server = createServer((_request, response) =>
+    response.end('event:row\ndata:1\ndata:2\n\n:keep-alive\n\ndata:\n\ndata:unnamed\n\n')
+  )
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  t.teardown(() => server.close())
+  const client = new AdminClient({
+    server: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    tls: { rejectUnauthorized: true },
+    token: undefined,
+    isJson: false
+  })
+  const events: unknown[] = []
+  for await (const event of client.stream('/events')) events.push(event)
+  t.strictSame(events, [
+    { name: 'row', data: '1\n2' },
+    { name: '', data: 'unnamed' }
+  ])
+})
+
 t.test('context commands pass every option to the server', async t => {
   const { nodes, run, administration } = await startNodes(t, 'a', 'b', 'c', 'd', 'e')
   await administration.initialise(['default'])

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { text as readText } from 'node:stream/consumers'
-import { createParser, type EventSourceMessage } from 'eventsource-parser'
+import { createParser } from 'eventsource-parser'
 import { lookupHost } from '../../../kernel/index.js'
 import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
@@ -17,6 +17,12 @@ export interface AdminClientOptions {
   readonly listMsMax?: number
   /** Called with a warning for each node whose data is missing from a response. */
   readonly warn?: (text: string) => void
+}
+
+interface ServerEvent {
+  /** Empty if the event has no name. */
+  readonly name: string
+  readonly data: string
 }
 
 interface Content {
@@ -78,14 +84,18 @@ export class AdminClient {
     return JSON.parse(await this.#get(path, timeoutMs)) as T
   }
 
-  /** Yields server-sent events until the server closes the stream. */
-  async *stream(path: string): AsyncGenerator<EventSourceMessage> {
+  /** Yields the server-sent events that have data, until the server closes the stream. */
+  async *stream(path: string): AsyncGenerator<ServerEvent> {
     const response = await this.#open('GET', path, {
       headers: { Accept: `${EVENT_STREAM}, application/json` }
     })
     response.setTimeout(SILENCE_MS_MAX, () => response.destroy())
-    const events: EventSourceMessage[] = []
-    const parser = createParser({ onEvent: event => events.push(event) })
+    const events: ServerEvent[] = []
+    const parser = createParser({
+      onEvent: ({ event: name = '', data }) => {
+        if (data !== '') events.push({ name, data })
+      }
+    })
     try {
       for await (const chunk of response.setEncoding('utf8')) {
         parser.feed(chunk)

@@ -80,7 +80,7 @@ async function* search(
   client: AdminClient,
   parameters: Record<string, string>
 ): AsyncGenerator<SearchRow | 'done'> {
-  for await (const { event: name, data } of client.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
+  for await (const { name, data } of client.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
     if (name === 'error') throw new Error(data)
     if (name === 'row') yield parseRow(data)
     if (name === 'done') yield 'done'
