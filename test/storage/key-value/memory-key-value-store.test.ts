@@ -7,7 +7,7 @@ import { type SuiteTest, testKeyValueStore } from '../../../src/storage/testing.
 t.test('MemoryKeyValueStore satisfies the KeyValueStore contract', async t =>
   testKeyValueStore(t as SuiteTest & Test, async () => ({
     store: new MemoryKeyValueStore(),
-    rejectsMisuse: true,
+    refusesMisuse: true,
     remove: async () => {}
   }))
 )

@@ -61,24 +61,24 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
 
   testWithStore(t, create, [
     'a discarded batch changes nothing and cannot be written',
-    async (t, store, { rejectsMisuse }) => {
+    async (t, store, { refusesMisuse }) => {
       const batch = store.batch()
       batch.put(key('discarded'), key('1'))
       batch.discard()
       batch.discard()
-      if (rejectsMisuse === true) await t.rejects(asPromise(() => batch.write({ sync: true })))
+      if (refusesMisuse === true) await t.rejects(asPromise(() => batch.write({ sync: true })))
       t.equal(await read(store, 'discarded'), undefined)
     }
   ])
 
   testWithStore(t, create, [
     'a batch can be written only once, and discarding it afterwards is harmless',
-    async (t, store, { rejectsMisuse }) => {
+    async (t, store, { refusesMisuse }) => {
       const batch = store.batch()
       batch.put(key('once'), key('1'))
       await batch.write({ sync: true })
       batch.discard()
-      if (rejectsMisuse === true) {
+      if (refusesMisuse === true) {
         await t.rejects(asPromise(() => batch.put(key('once'), key('2'))))
         await t.rejects(asPromise(() => batch.write({ sync: true })))
       }

@@ -16,7 +16,7 @@ export interface StoreUnderTest {
   /** Whether opening a second store over the same data fails while this one is open. */
   readonly isExclusive?: boolean
   /** Whether the store rejects the reuse of a batch, fails open iterators when it is closed, and returns buffers that it does not share. */
-  readonly rejectsMisuse?: boolean
+  readonly refusesMisuse?: boolean
   remove(): Promise<void>
 }
 

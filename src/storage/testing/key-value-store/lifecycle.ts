@@ -47,8 +47,8 @@ export function testLifecycle(t: SuiteTest, create: CreateStore): void {
 
   testWithStore(t, create, [
     'closing the store fails an open iterator with a clear error',
-    async (t, store, { rejectsMisuse }) => {
-      if (rejectsMisuse !== true) return
+    async (t, store, { refusesMisuse }) => {
+      if (refusesMisuse !== true) return
       await putMany(
         store,
         Array.from({ length: 5000 }, (_, i) => `k${i}`)

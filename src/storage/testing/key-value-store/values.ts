@@ -72,7 +72,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
 
   testWithStore(t, create, [
     'buffers are copied, so modifying one afterwards does not affect the store',
-    async (t, store, { rejectsMisuse }) => {
+    async (t, store, { refusesMisuse }) => {
       const [name, value] = [key('copied'), key('before')]
       const batch = store.batch()
       batch.put(name, value)
@@ -80,7 +80,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
       name.fill(0)
       await batch.write({ sync: false })
       t.equal(await read(store, 'copied'), 'before')
-      if (rejectsMisuse !== true) return
+      if (refusesMisuse !== true) return
       const got = await store.get(key('copied'))
       got?.fill(0)
       t.equal(await read(store, 'copied'), 'before')

@@ -33,7 +33,7 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
         store: open(),
         reopen: open,
         isExclusive: true,
-        rejectsMisuse: true,
+        refusesMisuse: true,
         remove: () => rm(directory, { recursive: true, force: true })
       }
     })
