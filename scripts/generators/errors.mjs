@@ -27,7 +27,7 @@ const introduction = `# Errors
 
 Every error that the server returns has a code. Over gRPC, the code is in the \`AxonIQ-ErrorCode\` trailer and in brackets at the start of
 the error message; in command and query responses, it is in \`error_code\`. Over HTTP, the code is in the response body. Client libraries
-use the gRPC status to decide whether to retry. Errors marked *caller* are usually caused by the request rather than by the server.
+use the gRPC status to decide whether to retry.
 
 Command and query handlers put their own codes in their responses, such as AXONIQ-4002, 4004, 4005, 5001 and 5003. The server forwards
 these unchanged; see the documentation of the client library for their meaning.
@@ -38,10 +38,9 @@ const kernelIntroduction = `## Startup and shutdown errors
 
 These errors are never sent to clients. They either abort startup or report a problem during shutdown. Names in braces are placeholders.`
 
-function wireEntry([code, { name, grpcStatus, httpStatus, callerFault, summary, remedy }], GrpcStatus) {
+function wireEntry([code, { name, grpcStatus, httpStatus, summary, remedy }], GrpcStatus) {
   const status = Object.keys(GrpcStatus).find(key => GrpcStatus[key] === grpcStatus)
-  const caller = callerFault ? ' · *caller*' : ''
-  return `### ${code} ${name}\n\ngRPC ${status} · HTTP ${httpStatus}${caller}\n\n${summary}\n\n**What to do:** ${remedy}`
+  return `### ${code} ${name}\n\ngRPC ${status} · HTTP ${httpStatus}\n\n${summary}\n\n**What to do:** ${remedy}`
 }
 
 function kernelEntry([code, { title, message, remedy }]) {

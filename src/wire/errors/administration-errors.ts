@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import type { ErrorDescription } from './error-description.js'
+import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
 
 /** Errors about nodes, contexts, replication groups, applications and users. */
 export const ADMINISTRATION_ERRORS = {
@@ -7,7 +7,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'NODE_IS_REPLICA',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
-    callerFault: true,
     summary:
       'The operation must run on the leader of the replication group, and this node is not the leader.',
     remedy:
@@ -17,7 +16,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'NO_SUCH_APPLICATION',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'No application with this name exists.',
     remedy: 'Check the name against the list of registered applications.'
   },
@@ -25,7 +23,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'NO_SUCH_NODE',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'The cluster has no node with this name.',
     remedy: 'Check the name against the list of nodes.'
   },
@@ -33,7 +30,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'CONTEXT_NOT_FOUND',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'No context with this name exists.',
     remedy: "Create the context, or correct the context name in the client's configuration."
   },
@@ -41,7 +37,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'CONTEXT_EXISTS',
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 400,
-    callerFault: true,
     summary: 'A context with this name already exists.',
     remedy: 'Choose a different name.'
   },
@@ -49,7 +44,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'REPLICATION_GROUP_EXISTS',
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 400,
-    callerFault: true,
     summary: 'A replication group with this name already exists.',
     remedy: 'Choose a different name.'
   },
@@ -57,7 +51,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'NO_AXONSERVER_FOR_CONTEXT',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
-    callerFault: true,
     summary: 'No available node can serve the context, or the node that served a stream no longer does.',
     remedy:
       'Start a node whose role in the context lets it serve clients, or initialize the cluster if it is new. Reopen an interrupted stream.'
@@ -66,7 +59,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'AXONSERVER_NODE_NOT_CONNECTED',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
-    callerFault: true,
     summary: 'A node that the operation requires is not connected.',
     remedy: 'Start that node, or restore network connectivity between the nodes.'
   },
@@ -74,25 +66,20 @@ export const ADMINISTRATION_ERRORS = {
     name: 'LICENSE_ERROR',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: false,
     summary: 'The license does not cover the operation.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2101': {
     name: 'NOT_RUNNING_IN_CLUSTER',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The operation requires a cluster, and this node does not belong to one.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2107': {
     name: 'REPLICATION_GROUP_UPDATE_IN_PROGRESS',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
-    callerFault: false,
     summary: 'Another change to this replication group is in progress.',
     remedy: 'Retry after that change has completed.'
   },
@@ -100,7 +87,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'REPLICATION_GROUP_NOT_FOUND',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'No replication group with this name exists.',
     remedy: 'Check the name against the list of replication groups.'
   },
@@ -108,34 +94,27 @@ export const ADMINISTRATION_ERRORS = {
     name: 'CLUSTER_NOT_ALLOWED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'Clustering is not allowed on this server.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2302': {
     name: 'REPLICATION_GROUP_CREATION_NOT_ALLOWED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'Creating replication groups is not allowed on this server.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2303': {
     name: 'NOT_SUPPORTED_IN_DEVELOPMENT',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'The operation is not available in development mode.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2304': {
     name: 'CANNOT_DELETE_INTERNAL_CONTEXT',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'Contexts whose names start with an underscore are internal to the server.',
     remedy: 'Do not modify or delete this context.'
   },
@@ -143,16 +122,13 @@ export const ADMINISTRATION_ERRORS = {
     name: 'MAX_CLUSTER_SIZE_REACHED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'The cluster has reached its maximum number of nodes.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2306': {
     name: 'ALREADY_MEMBER_OF_CLUSTER',
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 406,
-    callerFault: true,
     summary: 'The node already belongs to a cluster or replication group.',
     remedy:
       'No action is needed if it is the intended one. To join a different cluster, restart the node with new, empty data directories, and keep the old ones.'
@@ -161,7 +137,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'NOT_A_MEMBER',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'The node is not a member of this cluster or replication group.',
     remedy: 'Register the node, or correct the node name.'
   },
@@ -169,7 +144,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'INVALID_CONTEXT_NAME',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The name is not a valid context or replication group name.',
     remedy: 'Use a name that starts with a letter and contains only letters, digits, hyphens and underscores.'
   },
@@ -177,7 +151,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'SELECT_NODES_FOR_CONTEXT',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The request does not specify any nodes for the context.',
     remedy: 'Specify at least one node.'
   },
@@ -185,7 +158,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'CANNOT_REMOVE_LAST_NODE',
     grpcStatus: GrpcStatus.FAILED_PRECONDITION,
     httpStatus: 406,
-    callerFault: true,
     summary: 'The last primary node of a replication group cannot be removed from it.',
     remedy: 'Add another primary node first. Deleting the group instead would delete all of its events.'
   },
@@ -193,7 +165,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'INVALID_PROPERTY_VALUE',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The value is not valid for the property.',
     remedy: 'Correct the value as described in the error message.'
   },
@@ -201,7 +172,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'SAME_NODE_NAME',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The joining node has the same name or internal address as another node.',
     remedy: 'Give each node a unique name and internal address.'
   },
@@ -209,7 +179,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'UNKNOWN_HOST',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The host name cannot be resolved.',
     remedy: 'Correct the host name or its DNS record.'
   },
@@ -217,7 +186,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'CANNOT_JOIN',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The node cannot join the cluster.',
     remedy: 'See the error message and the logs of both nodes for the cause.'
   },
@@ -225,7 +193,6 @@ export const ADMINISTRATION_ERRORS = {
     name: 'UNKNOWN_ROLE',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'No role with this name exists.',
     remedy: 'Check the name against the list of roles.'
   }

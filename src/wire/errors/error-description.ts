@@ -5,10 +5,11 @@ export interface ErrorDescription {
   readonly name: string
   readonly grpcStatus: GrpcStatus
   readonly httpStatus: number
-  /** Whether the caller can avoid the error by changing its request. */
-  readonly callerFault: boolean
   /** What went wrong. */
   readonly summary: string
   /** What the operator or the client should do. */
   readonly remedy: string
 }
+
+export const NEVER_RAISED =
+  'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'

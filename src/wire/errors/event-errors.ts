@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import type { ErrorDescription } from './error-description.js'
+import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
 
 /** Errors about appending, reading, searching and scheduling events. */
 export const EVENT_ERRORS = {
@@ -7,7 +7,6 @@ export const EVENT_ERRORS = {
     name: 'INVALID_SEQUENCE',
     grpcStatus: GrpcStatus.OUT_OF_RANGE,
     httpStatus: 409,
-    callerFault: true,
     summary: 'An event does not have the next sequence number of its aggregate.',
     remedy: 'Another command modified the aggregate concurrently. Reload the aggregate and retry the command.'
   },
@@ -15,7 +14,6 @@ export const EVENT_ERRORS = {
     name: 'PAYLOAD_TOO_LARGE',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The message or transaction exceeds the maximum size.',
     remedy: 'Send smaller messages or transactions, or raise the limit on both the server and the client.'
   },
@@ -23,7 +21,6 @@ export const EVENT_ERRORS = {
     name: 'TOO_MANY_EVENTS',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The transaction contains too many events, or the query buffers too many rows.',
     remedy: 'Split the transaction, or narrow the query.'
   },
@@ -31,7 +28,6 @@ export const EVENT_ERRORS = {
     name: 'INVALID_QUERY',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The ad hoc query is not valid.',
     remedy: 'Correct the query at the position given in the error message.'
   },
@@ -39,7 +35,6 @@ export const EVENT_ERRORS = {
     name: 'SCHEDULED_EVENT_NOT_FOUND',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'No scheduled event has this token. The event may already have been published.',
     remedy: 'Check the token. If the event has been published, no action is needed.'
   },
@@ -47,16 +42,13 @@ export const EVENT_ERRORS = {
     name: 'EVENT_RATE_EXCEEDED',
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
-    callerFault: true,
     summary: 'The event rate exceeds the limit of the context.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-3004': {
     name: 'EVENT_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'An interceptor plugin rejected an event.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
@@ -64,7 +56,6 @@ export const EVENT_ERRORS = {
     name: 'SNAPSHOT_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'An interceptor plugin rejected a snapshot.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
@@ -72,7 +63,6 @@ export const EVENT_ERRORS = {
     name: 'NO_EVENTSTORE',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 503,
-    callerFault: false,
     summary: 'This node has no event store for the context.',
     remedy: 'Connect to a node that stores the context.'
   },
@@ -80,7 +70,6 @@ export const EVENT_ERRORS = {
     name: 'LIST_AGGREGATE_EVENTS_TIMEOUT',
     grpcStatus: GrpcStatus.ABORTED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The client did not consume the events of the aggregate in time.',
     remedy: 'Find out why the client stopped reading, or raise axoniq.axonserver.event.aggregate.timeout.'
   },
@@ -88,7 +77,6 @@ export const EVENT_ERRORS = {
     name: 'CRYPTO_UNEXPECTED_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
-    callerFault: false,
     summary: 'A payload could not be encrypted or decrypted.',
     remedy: 'Check the client. Only client libraries raise this error.'
   },
@@ -96,7 +84,6 @@ export const EVENT_ERRORS = {
     name: 'CRYPTO_KEY_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The encryption key for a payload is not usable.',
     remedy: 'Check the client. Only client libraries raise this error.'
   },
@@ -104,7 +91,6 @@ export const EVENT_ERRORS = {
     name: 'CRYPTO_DECRYPTION_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
-    callerFault: false,
     summary: 'A payload could not be decrypted.',
     remedy: 'Check the client. Only client libraries raise this error.'
   }

@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import type { ErrorDescription } from './error-description.js'
+import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
 
 /** Errors about access control, limits, instructions and plugins. */
 export const GENERAL_ERRORS = {
@@ -7,7 +7,6 @@ export const GENERAL_ERRORS = {
     name: 'OTHER',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'An error occurred that has no more specific code.',
     remedy: 'See the error message. If the cause is unclear, check the server log at the time of the error.'
   },
@@ -15,7 +14,6 @@ export const GENERAL_ERRORS = {
     name: 'AUTHENTICATION_TOKEN_MISSING',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'Access control is enabled, but the request has no token.',
     remedy: 'Configure the client with a token, or disable access control.'
   },
@@ -23,7 +21,6 @@ export const GENERAL_ERRORS = {
     name: 'AUTHENTICATION_INVALID_TOKEN',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
-    callerFault: true,
     summary: 'The token is invalid or does not grant this operation in this context.',
     remedy: 'Check the token, and the roles that its application has in this context.'
   },
@@ -31,7 +28,6 @@ export const GENERAL_ERRORS = {
     name: 'UNSUPPORTED_INSTRUCTION',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The receiver does not support this type of instruction.',
     remedy: 'Upgrade the client or the server, whichever is older, or avoid this instruction.'
   },
@@ -39,7 +35,6 @@ export const GENERAL_ERRORS = {
     name: 'INSTRUCTION_EXECUTION_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
-    callerFault: false,
     summary: 'A client reported that it failed to execute an instruction.',
     remedy: "Check that client's log."
   },
@@ -47,7 +42,6 @@ export const GENERAL_ERRORS = {
     name: 'INSTRUCTION_RESULT_TIMEOUT',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
-    callerFault: false,
     summary: 'A client did not report the result of an instruction in time.',
     remedy: 'Check that the client is responsive, then retry the instruction.'
   },
@@ -55,7 +49,6 @@ export const GENERAL_ERRORS = {
     name: 'TOO_MANY_REQUESTS',
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
-    callerFault: false,
     summary: 'The server has reached its limit of pending requests.',
     remedy: 'Reduce the request rate, add handlers, or increase the capacity of the queue.'
   },
@@ -63,25 +56,20 @@ export const GENERAL_ERRORS = {
     name: 'PLUGIN_NOT_FOUND',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: true,
     summary: 'No plugin with this name and version exists.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-2701': {
     name: 'INVALID_PLUGIN_CONFIGURATION',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'The plugin rejected its configuration.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-6100': {
     name: 'EXCEPTION_IN_INTERCEPTOR',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
-    callerFault: false,
     summary: 'An interceptor plugin failed while processing the message.',
     remedy: 'Check the server log, then fix or disable the plugin.'
   },
@@ -89,25 +77,20 @@ export const GENERAL_ERRORS = {
     name: 'POST_COMMIT_HOOK_EXCEPTION',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The events were stored, but a post-commit hook of a plugin failed.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-9301': {
     name: 'PLUGINS_DISABLED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'Plugins are disabled on this server.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-11000': {
     name: 'INSTRUCTION_TIMEOUT',
     grpcStatus: GrpcStatus.DEADLINE_EXCEEDED,
     httpStatus: 504,
-    callerFault: false,
     summary: 'A client did not respond to an instruction in time.',
     remedy: 'Check that the client is responsive, then retry the instruction.'
   },
@@ -115,9 +98,7 @@ export const GENERAL_ERRORS = {
     name: 'INSTRUCTION_ACK_ONLY',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 202,
-    callerFault: false,
     summary: 'The client acknowledged an instruction but cannot report its result.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   }
 } as const satisfies Record<string, ErrorDescription>

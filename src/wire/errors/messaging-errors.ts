@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import type { ErrorDescription } from './error-description.js'
+import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
 
 /** Errors about commands, queries and event processors. */
 export const MESSAGING_ERRORS = {
@@ -7,7 +7,6 @@ export const MESSAGING_ERRORS = {
     name: 'EVENT_PROCESSOR_NOT_FOUND',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'No connected client is running this event processor.',
     remedy: 'Start the application, or correct the name of the event processor.'
   },
@@ -15,7 +14,6 @@ export const MESSAGING_ERRORS = {
     name: 'EVENT_PROCESSOR_MOVE_UNKNOWN_TARGET',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'The target client of the segment move is not connected or is not running the event processor.',
     remedy: 'Choose a connected client that is running the event processor.'
   },
@@ -23,7 +21,6 @@ export const MESSAGING_ERRORS = {
     name: 'EVENT_PROCESSOR_MOVE_NO_AVAILABLE_THREADS',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'The target client of the segment move has no available thread.',
     remedy: 'Release another segment on that client, or choose a different client.'
   },
@@ -31,7 +28,6 @@ export const MESSAGING_ERRORS = {
     name: 'NO_HANDLER_FOR_COMMAND',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 500,
-    callerFault: false,
     summary: 'No connected client has a handler for this command.',
     remedy: 'Start an application that handles the command in this context.'
   },
@@ -39,7 +35,6 @@ export const MESSAGING_ERRORS = {
     name: 'CONNECTION_TO_HANDLER_LOST',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The handler disconnected before it responded. It may have processed the message.',
     remedy: 'Check whether the message took effect before you retry it.'
   },
@@ -47,7 +42,6 @@ export const MESSAGING_ERRORS = {
     name: 'COMMAND_TIMEOUT',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 504,
-    callerFault: false,
     summary: "The command handler did not respond within the server's timeout.",
     remedy: 'Find out why the handler is slow or blocked.'
   },
@@ -55,7 +49,6 @@ export const MESSAGING_ERRORS = {
     name: 'COMMAND_DISPATCH_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The command could not be dispatched to a handler.',
     remedy: 'Retry the command. If it fails again, check the server log.'
   },
@@ -63,7 +56,6 @@ export const MESSAGING_ERRORS = {
     name: 'COMMAND_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'An interceptor plugin rejected the command.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
@@ -71,7 +63,6 @@ export const MESSAGING_ERRORS = {
     name: 'COMMAND_DUPLICATED',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'A command with the same message identifier is still awaiting its response.',
     remedy: 'Give every command a unique identifier.'
   },
@@ -79,7 +70,6 @@ export const MESSAGING_ERRORS = {
     name: 'NO_HANDLER_FOR_QUERY',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
-    callerFault: true,
     summary: 'No connected client has a handler for this query.',
     remedy: 'Start an application that handles the query in this context.'
   },
@@ -87,16 +77,13 @@ export const MESSAGING_ERRORS = {
     name: 'QUERY_DISPATCH_ERROR',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
-    callerFault: true,
     summary: 'The query could not be dispatched to a handler.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-5004': {
     name: 'QUERY_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'An interceptor plugin rejected the query.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
@@ -104,7 +91,6 @@ export const MESSAGING_ERRORS = {
     name: 'SUBSCRIPTION_QUERY_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'An interceptor plugin rejected the subscription query.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
@@ -112,7 +98,6 @@ export const MESSAGING_ERRORS = {
     name: 'QUERY_TIMEOUT',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 504,
-    callerFault: false,
     summary: 'The query did not complete within its timeout.',
     remedy: 'Increase the timeout, or find out why the handler is slow or blocked.'
   },
@@ -120,7 +105,6 @@ export const MESSAGING_ERRORS = {
     name: 'QUERY_DUPLICATED',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    callerFault: false,
     summary: 'A query with the same message identifier is still active.',
     remedy: 'Give every query a unique identifier.'
   },
@@ -128,7 +112,6 @@ export const MESSAGING_ERRORS = {
     name: 'CLIENT_DISCONNECTED',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The target client has disconnected.',
     remedy: 'Retry after the client has reconnected, or choose a different client.'
   }

@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import type { ErrorDescription } from './error-description.js'
+import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
 
 /** Errors about storage, backups and replication. */
 export const STORAGE_ERRORS = {
@@ -7,7 +7,6 @@ export const STORAGE_ERRORS = {
     name: 'NO_LEADER_AVAILABLE',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
-    callerFault: true,
     summary: 'The replication group currently has no leader.',
     remedy:
       'Retry in a few seconds. If there is still no leader, run "myelin cluster" to see the cause and the remedy.'
@@ -16,7 +15,6 @@ export const STORAGE_ERRORS = {
     name: 'INVALID_TRANSACTION_TOKEN',
     grpcStatus: GrpcStatus.OUT_OF_RANGE,
     httpStatus: 409,
-    callerFault: true,
     summary:
       'Data received from another node is incomplete, is corrupt, or does not directly follow the last stored transaction.',
     remedy:
@@ -26,7 +24,6 @@ export const STORAGE_ERRORS = {
     name: 'NODE_NOT_READY_FOR_BACKUP',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
-    callerFault: false,
     summary: 'The node cannot complete the backup or recovery operation at this time.',
     remedy: 'See the error message for the cause. Unless it says otherwise, retry later or use another node.'
   },
@@ -34,7 +31,6 @@ export const STORAGE_ERRORS = {
     name: 'DATAFILE_READ_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'An event file could not be read, or the requested events have been deleted by retention.',
     remedy:
       'Check the disk and the server log. If the file is corrupt, restore it from another node. If the events were deleted, read from a snapshot or from the position given in the error message.'
@@ -43,7 +39,6 @@ export const STORAGE_ERRORS = {
     name: 'INDEX_READ_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'An index could not be read.',
     remedy: 'Check the disk and the server log. The index can be rebuilt from the events.'
   },
@@ -51,7 +46,6 @@ export const STORAGE_ERRORS = {
     name: 'DATAFILE_WRITE_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'Events could not be written to disk.',
     remedy: 'Check that the disk is healthy and has free space.'
   },
@@ -59,34 +53,27 @@ export const STORAGE_ERRORS = {
     name: 'INDEX_WRITE_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'An index could not be written.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-9102': {
     name: 'DIRECTORY_CREATION_FAILED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'A data directory could not be created.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-9200': {
     name: 'VALIDATION_FAILED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'Stored data failed validation at startup.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-9500': {
     name: 'INTERRUPTED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The operation was interrupted, usually because the node is shutting down.',
     remedy: 'Retry on another node, or on this node after it has restarted.'
   },
@@ -94,16 +81,13 @@ export const STORAGE_ERRORS = {
     name: 'TRANSACTION_ROLLED_BACK',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The transaction was rolled back and nothing was stored.',
-    remedy:
-      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
+    remedy: NEVER_RAISED
   },
   'AXONIQ-10001': {
     name: 'SERVER_TOO_SLOW',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'A node is lagging too far behind the leader of the replication group.',
     remedy: 'Check the load, disk and network of that node.'
   },
@@ -111,7 +95,6 @@ export const STORAGE_ERRORS = {
     name: 'UNCOMMITTED_CONFIGURATION',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'An earlier membership change has not been committed yet.',
     remedy: 'Retry after that change has been committed.'
   },
@@ -119,7 +102,6 @@ export const STORAGE_ERRORS = {
     name: 'REPLICATION_TIMEOUT',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary:
       'A quorum did not acknowledge the write in time, or the leader was lost before it responded. The write may still take effect.',
     remedy: 'Check whether the write took effect before you retry it.'
@@ -128,7 +110,6 @@ export const STORAGE_ERRORS = {
     name: 'UNCOMMITTED_TERM',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    callerFault: false,
     summary: 'The new leader has not yet committed an entry in its term, so it cannot change the membership.',
     remedy: 'Retry in a moment.'
   }
