@@ -1,5 +1,5 @@
-import { counter, gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
-import type { PeerCallStats } from './calls/peer-calls.js'
+import { counter, gauge, type Measurement, type MetricsSource, type Tags } from '../../src/kernel/index.js'
+import type { CallStats } from './calls/call-stats.js'
 import type { PeerNetwork } from './peer-network.js'
 import type { PeerStats } from './raft/peer-transport.js'
 
@@ -15,26 +15,21 @@ export function peerMetrics(network: PeerNetwork): MetricsSource {
           { node }
         )
       for (const peer of network.transport.peers) yield* raftMeasurements(peer)
-      for (const called of network.calls.stats) yield* callMeasurements(called)
+      for (const [node, stats] of network.calls.stats) yield* callMeasurements(stats, { node })
       const { frames, messages, bytes, refused } = network.inbound
       yield counter('myelin.peer.received.frames', 'Raft frames received from peers', frames)
       yield counter('myelin.peer.received.messages', 'Raft messages received from peers', messages)
       yield counter('myelin.peer.received.bytes', 'Raft bytes received from peers', bytes, {}, 'bytes')
       yield counter('myelin.peer.refused', 'Inbound connections that were rejected or evicted', refused)
       yield gauge('myelin.peer.connections', 'Open inbound connections from peers', network.openConnections)
-      const { open, calls, failed, waitingBytes, heldBytes } = network.inboundCalls
-      yield gauge('myelin.peer.served.open', 'Open calls from peers', open)
+      const { openCalls, calls, failed, waitingBytes, heldBytes } = network.inboundCalls
+      yield gauge('myelin.peer.served.open', 'Open calls from peers', openCalls)
       yield counter('myelin.peer.served.calls', 'Calls received from peers', calls)
       yield counter('myelin.peer.served.failed', 'Calls from peers that failed', failed)
       const waiting = 'Bytes of responses queued for peers'
       yield gauge('myelin.peer.served.waiting', waiting, waitingBytes, {}, 'bytes')
-      yield gauge(
-        'myelin.peer.served.held',
-        'Bytes of requests from peers that are buffered',
-        heldBytes,
-        {},
-        'bytes'
-      )
+      const held = 'Bytes of requests from peers that are buffered'
+      yield gauge('myelin.peer.served.held', held, heldBytes, {}, 'bytes')
     }
   }
 }
@@ -51,18 +46,12 @@ function* raftMeasurements(peer: PeerStats): Generator<Measurement> {
   yield counter('myelin.peer.losses', 'Raft connections lost', peer.losses, tags)
 }
 
-function* callMeasurements(called: PeerCallStats): Generator<Measurement> {
-  const tags = { node: called.node }
-  yield gauge('myelin.peer.calls.open', 'Open calls to the peer', called.open, tags)
+function* callMeasurements(called: CallStats, tags: Tags): Generator<Measurement> {
+  yield gauge('myelin.peer.calls.open', 'Open calls to the peer', called.openCalls, tags)
   yield counter('myelin.peer.calls', 'Calls made to the peer', called.calls, tags)
   yield counter('myelin.peer.calls.failed', 'Calls to the peer that failed', called.failed, tags)
   const waiting = 'Bytes of requests queued for the peer'
   yield gauge('myelin.peer.calls.waiting', waiting, called.waitingBytes, tags, 'bytes')
-  yield gauge(
-    'myelin.peer.calls.held',
-    'Bytes of responses from the peer that are buffered',
-    called.heldBytes,
-    tags,
-    'bytes'
-  )
+  const held = 'Bytes of responses from the peer that are buffered'
+  yield gauge('myelin.peer.calls.held', held, called.heldBytes, tags, 'bytes')
 }

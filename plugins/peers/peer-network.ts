@@ -17,9 +17,10 @@ import {
 } from '../../src/peers/index.js'
 import type { PortTls } from '../../src/wire/index.js'
 import { AddressBook } from './address-book.js'
+import type { CallStats } from './calls/call-stats.js'
 import { PeerCalls } from './calls/peer-calls.js'
 import type { InboundStats } from './inbound/inbound-connection.js'
-import { type InboundCallStats, InboundLanes } from './inbound/inbound-lanes.js'
+import { InboundLanes } from './inbound/inbound-lanes.js'
 import { PeerListener } from './inbound/peer-listener.js'
 import { PeerTransport } from './raft/peer-transport.js'
 import type { LocalIdentity } from './sockets/identity.js'
@@ -140,7 +141,7 @@ export class PeerNetwork implements PeerLink {
     return this.#listener.openConnections
   }
 
-  get inboundCalls(): InboundCallStats {
+  get inboundCalls(): CallStats {
     return this.#lanes.callStats
   }
 

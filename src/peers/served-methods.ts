@@ -79,8 +79,6 @@ export class ServedMethods implements ClientMethods {
   }
 }
 
-function indexByPath(methods: readonly GrpcMethod[]): MethodTable
-function indexByPath(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined
 function indexByPath(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined {
-  return methods === undefined ? undefined : new Map(methods.map(method => [method.path, method]))
+  return methods && new Map(methods.map(method => [method.path, method]))
 }

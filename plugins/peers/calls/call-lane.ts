@@ -47,18 +47,9 @@ export class CallLane {
     return this.#isOpen
   }
 
-  get openCalls(): number {
-    return this.#calls?.openCalls ?? 0
-  }
-
-  /** Bytes of requests that have not been sent yet. */
-  get waitingBytes(): number {
-    return this.#calls?.waitingBytes ?? 0
-  }
-
-  /** Bytes of responses that have not been read yet. */
-  get heldBytes(): number {
-    return this.#calls?.heldBytes ?? 0
+  /** The calls on the current connection. Undefined between connection attempts. */
+  get calls(): OutboundCalls | undefined {
+    return this.#calls
   }
 
   connect(): void {

@@ -13,7 +13,8 @@ import {
 import { ServerError } from '../../../src/wire/index.js'
 import type { LocalIdentity } from '../sockets/identity.js'
 import type { ConnectionOptions, TargetAddress } from '../sockets/peer-connection.js'
-import { CallLane } from './call-lane.js'
+import { CallLane, type CallLaneOptions } from './call-lane.js'
+import { type CallStats, callStats } from './call-stats.js'
 
 export interface PeerCallsOptions extends ConnectionOptions {
   readonly identity: LocalIdentity
@@ -23,13 +24,6 @@ export interface PeerCallsOptions extends ConnectionOptions {
   readonly limits: Partial<CallLimits>
   /** Called when `isConnected` may have changed for the node. */
   readonly onChange: (node: string) => void
-}
-
-export interface PeerCallStats extends CallCounters {
-  readonly node: string
-  readonly open: number
-  readonly waitingBytes: number
-  readonly heldBytes: number
 }
 
 interface PeerLanes {
@@ -58,14 +52,10 @@ export class PeerCalls implements NodeCalls {
     return this.#nodes.keys()
   }
 
-  get stats(): readonly PeerCallStats[] {
+  /** Statistics by node name or address. */
+  get stats(): ReadonlyMap<string, CallStats> {
     const addresses = [...this.#addresses].filter(([name]) => !name.endsWith(ANY_CLUSTER))
-    return [...this.#nodes, ...addresses].map(([node, lanes]) => {
-      const { messages, data, counters } = lanes
-      const sum = (field: 'openCalls' | 'waitingBytes' | 'heldBytes') => messages[field] + data[field]
-      const open = sum('openCalls')
-      return { ...counters, node, open, waitingBytes: sum('waitingBytes'), heldBytes: sum('heldBytes') }
-    })
+    return new Map([...this.#nodes, ...addresses].map(([node, lanes]) => [node, statsOf(lanes)]))
   }
 
   open(target: PeerTarget, request: NodeCallRequest, listener: NodeCallListener): OutgoingCall {
@@ -154,10 +144,7 @@ export class PeerCalls implements NodeCalls {
 
   #createLanes(
     node: string,
-    destination: Pick<
-      ConstructorParameters<typeof CallLane>[0],
-      'target' | 'address' | 'retryMsMax' | 'onChange'
-    > & { identity?: LocalIdentity }
+    destination: Pick<CallLaneOptions, 'target' | 'address' | 'retryMsMax' | 'onChange'>
   ): PeerLanes {
     const { limits, log } = this.options
     const counters = { calls: 0, failed: 0 }
@@ -170,14 +157,21 @@ export class PeerCalls implements NodeCalls {
     const before = new Map([...this.#addresses].map(([name, { counters }]) => [name, counters.calls]))
     this.options.clock.after(IDLE_MS, () => {
       for (const [name, lanes] of this.#addresses) {
-        const { messages, data, counters } = lanes
-        if (messages.openCalls + data.openCalls > 0 || counters.calls !== before.get(name)) continue
+        const { openCalls, calls } = statsOf(lanes)
+        if (openCalls > 0 || calls !== before.get(name)) continue
         this.#addresses.delete(name)
         close(lanes)
       }
       if (this.#addresses.size > 0) this.#closeIdle()
     })
   }
+}
+
+function statsOf({ messages, data, counters }: PeerLanes): CallStats {
+  return callStats(
+    counters,
+    [messages, data].flatMap(({ calls }) => calls ?? [])
+  )
 }
 
 function close({ messages, data }: PeerLanes): void {

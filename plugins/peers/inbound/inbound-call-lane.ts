@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../../../src/kernel/index.js'
-import { InboundCalls, type InboundCallsOptions, type OpenedFrame } from '../../../src/peers/index.js'
-import type { InboundConnection, LaneHandler } from './inbound-connection.js'
+import { InboundCalls, type InboundCallsOptions } from '../../../src/peers/index.js'
+import type { FrameSocket } from '../sockets/frame-socket.js'
+import type { LaneHandler } from './inbound-connection.js'
 
 export interface InboundCallLaneOptions extends InboundCallsOptions {
   readonly clock: Clock
@@ -11,45 +12,32 @@ export interface InboundCallLaneOptions extends InboundCallsOptions {
 const CHECKS = 3
 
 /** Serves the calls that a peer makes on one inbound connection. */
-export class InboundCallLane implements LaneHandler {
-  readonly calls: InboundCalls
+export class InboundCallLane extends InboundCalls implements LaneHandler {
   readonly #idleTimer: Timer
   #bytesRead = 0
   #silentChecks = 0
 
   constructor(
-    private readonly socket: InboundConnection,
+    private readonly frames: FrameSocket,
     options: InboundCallLaneOptions,
     private readonly onClosed: (lane: InboundCallLane) => void
   ) {
-    this.calls = new InboundCalls({ write: buffers => socket.writeAll(buffers) }, options)
+    super({ write: buffers => frames.writeAll(buffers) }, options)
     this.#idleTimer = options.clock.every(options.silentMsMax / CHECKS, () => this.#check())
-  }
-
-  onFrame(frame: OpenedFrame): void {
-    this.calls.onFrame(frame)
-  }
-
-  onDrain(): void {
-    this.calls.onDrain()
-  }
-
-  goodbye(): Buffer {
-    return this.calls.goodbye()
   }
 
   onEnd(): void {
     this.#idleTimer.cancel()
-    this.calls.onBroken('the connection was closed')
+    this.onBroken('the connection was closed')
     this.onClosed(this)
   }
 
   /** Requires several consecutive idle checks, so that a pause of this process is not mistaken for a silent caller. */
   #check(): void {
-    const { bytesRead } = this.socket
+    const { bytesRead } = this.frames
     if (bytesRead > this.#bytesRead) this.#silentChecks = 0
     else if (++this.#silentChecks >= CHECKS)
-      this.socket.abort(new Error('The connection timed out because the caller sent nothing'))
+      this.frames.refuse(new Error('The connection timed out because the caller sent nothing'))
     this.#bytesRead = bytesRead
   }
 }

@@ -58,7 +58,7 @@ const HANDSHAKE_TIMEOUT_MS = 5000
 
 /** A connection opened by a peer. It performs the handshake, then passes frames to the handler for its lane. */
 export class InboundConnection {
-  readonly #frames: FrameSocket
+  readonly frames: FrameSocket
   readonly #handshakeTimer: Timer
   #caller: Pick<Hello, 'node' | 'cluster'> | undefined
   #handler: LaneHandler | undefined
@@ -69,7 +69,7 @@ export class InboundConnection {
     private readonly socket: Socket,
     private readonly listener: ConnectionOwner
   ) {
-    this.#frames = new FrameSocket(socket, {
+    this.frames = new FrameSocket(socket, {
       onFrame: frame => this.#onFrame(frame),
       onDrain: () => this.#handler?.onDrain?.(),
       onMalformed: error => this.refuse(error),
@@ -78,11 +78,6 @@ export class InboundConnection {
     this.#handshakeTimer = listener.options.clock.after(HANDSHAKE_TIMEOUT_MS, () =>
       this.refuse(new Error('The handshake was not completed in time'))
     )
-  }
-
-  /** The caller's address and port. */
-  get peer(): string {
-    return this.#frames.peer
   }
 
   /** The node and cluster that the caller claimed, or undefined before the handshake. */
@@ -95,54 +90,18 @@ export class InboundConnection {
     return this.socket.remoteAddress
   }
 
-  get bytesRead(): number {
-    return this.#frames.bytesRead
-  }
-
-  /** Sends a frame. Returns false on backpressure: the frame is still sent, but wait for `onDrain` before the next. */
-  write(frame: Buffer): boolean {
-    return this.#frames.write(frame)
-  }
-
-  /** Sends frames that already have their length prefixes, in one system call. */
-  writeAll(buffers: readonly Buffer[]): boolean {
-    return this.#frames.writeAll(buffers)
-  }
-
-  pause(): void {
-    this.#frames.pause()
-  }
-
-  resume(): void {
-    this.#frames.resume()
-  }
-
   /** Closes the connection after all written data has been sent. */
   finish(): void {
     const goodbye = this.#handler?.goodbye?.()
-    if (goodbye === undefined) this.#frames.finish()
-    else this.endWith(goodbye)
-  }
-
-  endWith(frame: Buffer): void {
-    this.#frames.endWith(frame)
+    if (goodbye === undefined) this.frames.finish()
+    else this.frames.endWith(goodbye)
   }
 
   /** Closes the connection, reporting the reason to the caller and in the log. */
   refuse(error: Error): void {
-    this.listener.refused(this.#caller?.node, this.#frames.peer, error)
-    if (this.listener.isNearLimit) this.destroy()
-    else this.abort(error)
-  }
-
-  /** Closes the connection and sends the reason to the caller. */
-  abort(error: Error): void {
-    this.#frames.refuse(error)
-  }
-
-  /** Closes the connection without sending a reason. */
-  destroy(): void {
-    this.#frames.destroy()
+    this.listener.refused(this.#caller?.node, this.frames.peer, error)
+    if (this.listener.isNearLimit) this.frames.destroy()
+    else this.frames.refuse(error)
   }
 
   #onFrame(frame: OpenedFrame): void {
@@ -166,8 +125,8 @@ export class InboundConnection {
       return
     }
     const challenge = newNonce()
-    this.#transcript = { hello: ownCopy(hello), challenge, binding: this.#frames.binding }
-    this.write(encodeChallenge(challenge))
+    this.#transcript = { hello: ownCopy(hello), challenge, binding: this.frames.binding }
+    this.frames.write(encodeChallenge(challenge))
   }
 
   #onProof({ kind, body }: OpenedFrame, transcript: HandshakeTranscript): void {

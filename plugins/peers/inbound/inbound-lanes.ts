@@ -8,11 +8,13 @@ import {
   Lane,
   type ServedMethods
 } from '../../../src/peers/index.js'
+import { type CallStats, callStats } from '../calls/call-stats.js'
+import { TransferStream } from '../raft/transfer-stream.js'
+import type { FrameSocket } from '../sockets/frame-socket.js'
 import type { LocalIdentity } from '../sockets/identity.js'
 import { InboundCallLane } from './inbound-call-lane.js'
-import type { InboundConnection, InboundStats, LaneHandler } from './inbound-connection.js'
+import type { InboundStats, LaneHandler } from './inbound-connection.js'
 import { InboundRaftLane } from './inbound-raft-lane.js'
-import { InboundTransfer } from './inbound-transfer.js'
 
 export interface InboundLanesOptions {
   readonly identity: LocalIdentity
@@ -28,12 +30,6 @@ export interface InboundLanesOptions {
   readonly silentMsMax: number
 }
 
-export interface InboundCallStats extends CallCounters {
-  readonly open: number
-  readonly waitingBytes: number
-  readonly heldBytes: number
-}
-
 /** Creates the handler for each inbound connection according to its lane. */
 export class InboundLanes {
   readonly #calls = new Set<InboundCallLane>()
@@ -41,28 +37,44 @@ export class InboundLanes {
 
   constructor(private readonly options: InboundLanesOptions) {}
 
-  get callStats(): InboundCallStats {
-    const sum = (field: 'openCalls' | 'waitingBytes' | 'heldBytes') =>
-      [...this.#calls].reduce((total, { calls }) => total + calls[field], 0)
-    const open = sum('openCalls')
-    return { ...this.#counters, open, waitingBytes: sum('waitingBytes'), heldBytes: sum('heldBytes') }
+  get callStats(): CallStats {
+    return callStats(this.#counters, [...this.#calls])
   }
 
-  serve(hello: Hello, socket: InboundConnection, stats: InboundStats): LaneHandler {
+  serve(hello: Hello, frames: FrameSocket, stats: InboundStats): LaneHandler {
     const { lane } = hello
-    if (lane === Lane.snapshot) return new InboundTransfer(socket, hello, this.options.receiver())
-    if (lane === Lane.messages || lane === Lane.data) return this.#serveCalls(hello.node, socket)
+    if (lane === Lane.snapshot) return serveTransfer(frames, hello, this.options.receiver())
+    if (lane === Lane.messages || lane === Lane.data) return this.#serveCalls(hello.node, frames)
     const { node, incarnation } = this.options.identity
     return new InboundRaftLane(hello.node, this.options, {
       stats,
-      refuse: members => void socket.write(encodeGone({ node, incarnation, members }))
+      refuse: members => void frames.write(encodeGone({ node, incarnation, members }))
     })
   }
 
-  #serveCalls(node: string, socket: InboundConnection): LaneHandler {
+  #serveCalls(node: string, frames: FrameSocket): LaneHandler {
     const options = { ...this.options, ...this.options.limits, node, counters: this.#counters }
-    const lane = new InboundCallLane(socket, options, closed => this.#calls.delete(closed))
+    const lane = new InboundCallLane(frames, options, closed => this.#calls.delete(closed))
     this.#calls.add(lane)
     return lane
+  }
+}
+
+/** Serves a state transfer that a peer has initiated. */
+function serveTransfer(
+  frames: FrameSocket,
+  { node, header }: Hello,
+  receiver: TransportReceiver | undefined
+): LaneHandler {
+  const stream = new TransferStream(() => {})
+  stream.attach(frames, error => frames.refuse(error))
+  stream.onDrain()
+  // The header is a view of the first frame, so it is copied in case the receiver retains it.
+  if (receiver !== undefined) receiver.streamOpened(node, Buffer.from(header), stream)
+  else stream.abort(new Error('Raft is not running on this node, which is starting or stopping'))
+  return {
+    onFrame: frame => stream.onFrame(frame),
+    onDrain: () => stream.onDrain(),
+    onEnd: () => stream.abort(new Error(`The state transfer stream from node ${node} was interrupted`))
   }
 }

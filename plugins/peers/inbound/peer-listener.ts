@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
 import { connectionBudget, TcpListener } from '../../../src/wire/index.js'
+import type { FrameSocket } from '../sockets/frame-socket.js'
 import {
   type ConnectionOwner,
   type HandshakeOptions,
@@ -20,7 +21,7 @@ export interface PeerListenerOptions extends HandshakeOptions {
   /** Called for each handshake. Returns the reason for rejecting the node, or undefined to accept it. */
   readonly onHandshake: (hello: Hello) => string | undefined
   /** Returns the handler for the frames that follow the handshake. */
-  readonly serve: (hello: Hello, socket: InboundConnection) => LaneHandler
+  readonly serve: (hello: Hello, frames: FrameSocket) => LaneHandler
 }
 
 /** Maximum number of connections in the TLS handshake. Beyond that, the oldest is evicted. */
@@ -93,44 +94,44 @@ export class PeerListener implements ConnectionOwner {
     this.#connections.stopAccepting()
     // Wait for the responses from this event loop iteration, which are written only at its end.
     await yieldToEventLoop(this.options.clock)
-    for (const socket of this.#open) socket.finish()
+    for (const connection of this.#open) connection.finish()
     await this.#connections.closed(DRAIN_MS)
     this.#connections.destroy()
   }
 
   /** Completes the handshake and returns the lane's handler, or undefined if the caller was rejected and sent the reason. */
-  completeHandshake(socket: InboundConnection, hello: Hello, proof?: string): LaneHandler | undefined {
+  completeHandshake(connection: InboundConnection, hello: Hello, proof?: string): LaneHandler | undefined {
     const { identity, onHandshake, serve, isKnown } = this.options
     const { node, incarnation } = identity
-    this.#pending.delete(socket)
+    this.#pending.delete(connection)
     const refusal = onHandshake(hello)
     const isTarget =
       (hello.target === '' || hello.target === node) &&
       (hello.targetIncarnation === 0 || hello.targetIncarnation === incarnation)
     if (!isTarget) {
       this.stats.refused++
-      socket.endWith(encodeGone({ node, incarnation, members: [] }))
+      connection.frames.endWith(encodeGone({ node, incarnation, members: [] }))
       return undefined
     }
     if (refusal !== undefined) {
-      socket.refuse(new Error(refusal))
+      connection.refuse(new Error(refusal))
       return undefined
     }
-    if (isKnown(hello.node)) this.#connections.trust(socket.peer)
-    else this.#addNonMember(socket)
-    socket.write(encodeWelcome({ node, incarnation, proof }))
+    if (isKnown(hello.node)) this.#connections.trust(connection.frames.peer)
+    else this.#addNonMember(connection)
+    connection.frames.write(encodeWelcome({ node, incarnation, proof }))
     // A node that calls by address may hold one connection to each of this node's addresses.
     const isOnlyOne = hello.lane !== Lane.snapshot && hello.target !== ''
-    if (isOnlyOne) this.#replace(`${hello.lane}/${hello.node}`, socket)
-    return serve(hello, socket)
+    if (isOnlyOne) this.#replace(`${hello.lane}/${hello.node}`, connection)
+    return serve(hello, connection.frames)
   }
 
   /** Closes existing connections whose callers `refusalOf` now rejects. */
   revalidate(refusalOf: (node: string, cluster: string | undefined) => string | undefined): void {
-    for (const socket of [...this.#open]) {
-      const { caller } = socket
+    for (const connection of [...this.#open]) {
+      const { caller } = connection
       const refusal = caller && refusalOf(caller.node, caller.cluster)
-      if (refusal !== undefined) socket.refuse(new Error(refusal))
+      if (refusal !== undefined) connection.refuse(new Error(refusal))
     }
   }
 
@@ -142,11 +143,11 @@ export class PeerListener implements ConnectionOwner {
     this.#refusals.refused(caller, { node, peer, reason: error.message })
   }
 
-  ended(socket: InboundConnection): void {
-    this.#open.delete(socket)
-    this.#pending.delete(socket)
-    this.#nonMembers.delete(socket)
-    for (const [key, open] of this.#lanes) if (open === socket) this.#lanes.delete(key)
+  ended(connection: InboundConnection): void {
+    this.#open.delete(connection)
+    this.#pending.delete(connection)
+    this.#nonMembers.delete(connection)
+    for (const [key, open] of this.#lanes) if (open === connection) this.#lanes.delete(key)
   }
 
   get #acceptedMax(): number {
@@ -174,32 +175,32 @@ export class PeerListener implements ConnectionOwner {
   #busiestAddress(): Set<InboundConnection> {
     const byHost = new Map<string | undefined, Set<InboundConnection>>()
     let busiest = new Set<InboundConnection>()
-    for (const socket of this.#pending) {
-      const others = byHost.get(socket.host) ?? new Set()
-      byHost.set(socket.host, others.add(socket))
+    for (const connection of this.#pending) {
+      const others = byHost.get(connection.host) ?? new Set()
+      byHost.set(connection.host, others.add(connection))
       if (others.size > busiest.size) busiest = others
     }
     return busiest
   }
 
-  #addNonMember(socket: InboundConnection): void {
+  #addNonMember(connection: InboundConnection): void {
     const { isKnown } = this.options
     for (const other of this.#nonMembers)
       if (isKnown(other.caller?.node ?? '')) this.#nonMembers.delete(other)
-    this.#nonMembers.add(socket)
+    this.#nonMembers.add(connection)
     if (this.#nonMembers.size > NON_MEMBERS_MAX) this.#evictOldest(this.#nonMembers, this.#nonMembers)
   }
 
-  #evictOldest(sockets: Set<InboundConnection>, among: ReadonlySet<InboundConnection>): void {
+  #evictOldest(connections: Set<InboundConnection>, among: ReadonlySet<InboundConnection>): void {
     const [first] = among
     this.stats.refused++
-    first?.destroy()
-    if (first !== undefined) sockets.delete(first)
+    first?.frames.destroy()
+    if (first !== undefined) connections.delete(first)
   }
 
-  #replace(key: string, socket: InboundConnection): void {
+  #replace(key: string, connection: InboundConnection): void {
     const earlier = this.#lanes.get(key)
-    this.#lanes.set(key, socket)
-    earlier?.abort(new Error('This connection was replaced by a newer one from the same node'))
+    this.#lanes.set(key, connection)
+    earlier?.frames.refuse(new Error('This connection was replaced by a newer one from the same node'))
   }
 }

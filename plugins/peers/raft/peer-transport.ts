@@ -18,17 +18,7 @@ export interface PeerTransportOptions extends ConnectionOptions {
   readonly onChange: (node: string) => void
 }
 
-export interface PeerStats {
-  readonly node: string
-  readonly connected: boolean
-  readonly queuedBytes: number
-  readonly dropped: number
-  readonly frames: number
-  readonly messages: number
-  readonly bytes: number
-  readonly connects: number
-  readonly losses: number
-}
+export type PeerStats = ReturnType<typeof statsOf>
 
 /** The Raft transport. It keeps two connections to each peer, and opens one more for each state transfer. */
 export class PeerTransport implements Transport {
@@ -115,7 +105,7 @@ export class PeerTransport implements Transport {
   }
 }
 
-function statsOf(node: string, { control, bulk, dropped, isConnected }: Peer): PeerStats {
+function statsOf(node: string, { control, bulk, dropped, isConnected }: Peer) {
   const sum = (field: 'frames' | 'messages' | 'bytes') => control.stats[field] + bulk.stats[field]
   const ends = (field: 'connects' | 'losses') =>
     control.connection.stats[field] + bulk.connection.stats[field]

@@ -7,23 +7,14 @@ import {
   FrameKind,
   type OpenedFrame
 } from '../../../src/peers/index.js'
-
-/** The connection that carries a `TransferStream`. */
-export interface FrameLink {
-  /** Sends a frame. Returns false if the writer must wait for `onDrain`. */
-  write(frame: Buffer): boolean
-  pause(): void
-  resume(): void
-  /** Closes the connection gracefully, once both sides have sent their end frames. */
-  finish(): void
-  abort(error: Error): void
-}
+import type { FrameSocket } from '../sockets/frame-socket.js'
 
 const RECEIVED_BYTES_MAX = 2 * 1024 * 1024
 
 /** A bidirectional stream of chunks over one connection. Each side sends an end frame to distinguish completion from a lost connection. */
 export class TransferStream implements PeerStream {
-  #link: FrameLink | undefined
+  #link: FrameSocket | undefined
+  #abortLink: ((error: Error) => void) | undefined
   #isBackpressured = true
   #failure: Error | undefined
   #hasEnded = false
@@ -41,8 +32,9 @@ export class TransferStream implements PeerStream {
   constructor(private readonly onClosed: () => void) {}
 
   /** Attaches the connection. Writes wait for the first `onDrain`, which signals that the peer has accepted the stream. */
-  attach(link: FrameLink): void {
+  attach(link: FrameSocket, abortLink: (error: Error) => void): void {
     this.#link = link
+    this.#abortLink = abortLink
   }
 
   write(chunk: Buffer): Promise<void> {
@@ -62,10 +54,6 @@ export class TransferStream implements PeerStream {
       },
       () => {} // The stream failed; its readers and writers receive the error.
     )
-  }
-
-  abort(error: Error): void {
-    this.onBroken(error)
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
@@ -101,10 +89,10 @@ export class TransferStream implements PeerStream {
     this.#wakeWriter()
   }
 
-  onBroken(error: Error): void {
+  abort(error: Error): void {
     if (this.#failure !== undefined || (this.#hasSentEnd && this.#hasRemoteEnded)) return
     this.#failure = error
-    this.#link?.abort(error)
+    this.#abortLink?.(error)
     this.#wakeWriter()
     this.#wakeReader()
     this.onClosed()
@@ -118,7 +106,7 @@ export class TransferStream implements PeerStream {
     if (this.#isBackpressured && this.#failure === undefined)
       await new Promise<void>(resolve => (this.#writer = resolve))
     if (this.#failure !== undefined) throw this.#failure
-    this.#isBackpressured = !(this.#link as FrameLink).write(frame)
+    this.#isBackpressured = !this.#link!.write(frame)
   }
 
   #wakeWriter(): void {

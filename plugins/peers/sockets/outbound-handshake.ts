@@ -1,13 +1,12 @@
 import {
+  type ByteReader,
   computeProof,
   decodeChallenge,
   decodeWelcome,
-  encodeHello,
   encodeProofs,
   findProvenToken,
   type HandshakeTranscript,
-  type Hello,
-  type OpenedFrame
+  type Hello
 } from '../../../src/peers/index.js'
 
 /** The caller's side of the handshake. It proves knowledge of the internal token when challenged, and verifies the peer's proof. */
@@ -19,12 +18,8 @@ export class OutboundHandshake {
     private readonly tokens: readonly string[]
   ) {}
 
-  get frame(): Buffer {
-    return encodeHello(this.hello)
-  }
-
   /** Returns the response to a challenge. Throws if this node has no token. */
-  respond({ body }: OpenedFrame, binding: string): Buffer {
+  respond(body: ByteReader, binding: string): Buffer {
     const transcript = { hello: this.hello, challenge: decodeChallenge(body), binding }
     if (this.tokens.length === 0)
       throw new Error(
@@ -35,7 +30,7 @@ export class OutboundHandshake {
   }
 
   /** Verifies the peer's welcome. Throws if this node has a token and the peer has not proved that it has the same one. */
-  check({ body }: OpenedFrame): void {
+  check(body: ByteReader): void {
     if (this.tokens.length === 0) return
     const { node, proof } = decodeWelcome(body)
     const proofs = proof === undefined ? [] : [proof]

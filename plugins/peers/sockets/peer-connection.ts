@@ -2,14 +2,15 @@ import { connect, type Socket } from 'node:net'
 import { type Clock, lookupHost, reasonOf, type Timer } from '../../../src/kernel/index.js'
 import {
   decodeRefusal,
+  encodeHello,
   encodePing,
   FrameKind,
-  type Hello,
   MalformedFrameError,
   type OpenedFrame,
   type PeerAddress
 } from '../../../src/peers/index.js'
 import { FrameSocket, type SocketError } from './frame-socket.js'
+import { createHello, type HelloTarget, type LocalIdentity } from './identity.js'
 import { OutboundHandshake } from './outbound-handshake.js'
 
 export interface TargetAddress extends PeerAddress {
@@ -46,7 +47,8 @@ export interface ConnectionEvents {
 
 /** An outbound connection to a peer. It performs the handshake, sends keepalive pings, and classifies failures. */
 export class PeerConnection {
-  readonly #frames: FrameSocket
+  /** Frames may be written while the socket is still connecting. */
+  readonly frames: FrameSocket
   readonly #connectTimer: Timer
   readonly #pingTimer: Timer | undefined
   #pongTimer: Timer | undefined
@@ -63,7 +65,7 @@ export class PeerConnection {
     const { clock, connectTimeoutMs, keepAliveMs, openSocket = plainSocket } = options
     const socket = openSocket(address)
     socket.once('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#onConnect())
-    this.#frames = new FrameSocket(socket, {
+    this.frames = new FrameSocket(socket, {
       onFrame: frame => this.#onFrame(frame),
       onDrain: () => events.onDrain(),
       onMalformed: error => this.#giveUp('reset', error.message),
@@ -73,47 +75,17 @@ export class PeerConnection {
     this.#pingTimer = keepAliveMs > 0 ? clock.every(keepAliveMs, () => this.#ping()) : undefined
   }
 
-  get unsentBytes(): number {
-    return this.#frames.unsentBytes
-  }
-
   /** Starts the handshake. Must be called before any other frame is written. */
-  startHandshake(hello: Hello, tokens: readonly string[]): void {
-    this.#handshake = new OutboundHandshake(hello, tokens)
-    this.write(this.#handshake.frame)
+  startHandshake(identity: LocalIdentity, destination: HelloTarget): void {
+    const hello = createHello(identity, destination)
+    this.#handshake = new OutboundHandshake(hello, identity.tokens)
+    this.frames.write(encodeHello(hello))
   }
 
-  /** Sends a frame, even while still connecting. Returns false on backpressure: the frame is still sent, but wait for `onDrain`. */
-  write(frame: Buffer): boolean {
-    return this.#frames.write(frame)
-  }
-
-  /** Sends frames that already have their length prefixes, in one system call. */
-  writeAll(buffers: readonly Buffer[]): boolean {
-    return this.#frames.writeAll(buffers)
-  }
-
-  pause(): void {
-    this.#frames.pause()
-  }
-
-  resume(): void {
-    this.#frames.resume()
-  }
-
-  /** Closes the connection after all written data has been sent. */
-  finish(): void {
-    this.#frames.finish()
-  }
-
-  /** Like `finish`, but destroys the connection after `graceMs`. */
+  /** Closes the connection after all written data has been sent, or after `graceMs` at the latest. */
   close(graceMs: number): void {
-    this.finish()
-    this.options.clock.after(graceMs, () => this.abort())
-  }
-
-  abort(): void {
-    this.#frames.destroy()
+    this.frames.finish()
+    this.options.clock.after(graceMs, () => this.frames.destroy())
   }
 
   #onConnect(): void {
@@ -134,11 +106,11 @@ export class PeerConnection {
     if (this.#handshake === undefined) return true
     try {
       if (frame.kind === FrameKind.challenge) {
-        this.write(this.#handshake.respond(frame, this.#frames.binding))
+        this.frames.write(this.#handshake.respond(frame.body, this.frames.binding))
         return false
       }
       if (frame.kind === FrameKind.welcome) {
-        this.#handshake.check({ ...frame, body: frame.body.clone() })
+        this.#handshake.check(frame.body.clone())
         this.#handshake = undefined
       } else if (frame.kind !== FrameKind.gone)
         frame.body.fail('the peer sent a frame before completing the handshake')
@@ -148,7 +120,7 @@ export class PeerConnection {
       // Send the reason to the peer as well, so that it appears in both logs.
       this.#loss = 'reset'
       this.#reason = reasonOf(error)
-      this.#frames.refuse(error)
+      this.frames.refuse(error)
       return false
     }
   }
@@ -157,17 +129,17 @@ export class PeerConnection {
   #ping(): void {
     if (!this.#isConnected) return
     if (this.#pongTimer === undefined) this.#awaitPong()
-    this.#frames.write(encodePing())
+    this.frames.write(encodePing())
   }
 
   #awaitPong(): void {
-    const before = this.#frames.bytesRead
+    const before = this.frames.bytesRead
     this.#pongTimer = this.options.clock.after(this.options.keepAliveTimeoutMs, () => {
       // This process may have been paused. Data that arrived in the meantime is read before `setImmediate` runs.
       setImmediate(() => {
         if (this.#pongTimer === undefined) return
         // Data is still arriving, so the pong may be queued behind it.
-        if (this.#frames.bytesRead > before) this.#awaitPong()
+        if (this.frames.bytesRead > before) this.#awaitPong()
         else this.#giveUp('silent')
       })
     })
@@ -176,7 +148,7 @@ export class PeerConnection {
   #giveUp(kind: LossKind, reason?: string): void {
     this.#loss ??= kind
     this.#reason ??= reason
-    this.#frames.destroy()
+    this.frames.destroy()
   }
 
   #onEnd(error: SocketError | undefined): void {
@@ -190,7 +162,7 @@ export class PeerConnection {
 
   /** Returns a hint if the failure looks like a TLS mismatch, because a TLS port closes a plaintext connection without a reply. */
   #tlsHint(kind: LossKind): string | undefined {
-    const isSilentEnd = kind === 'reset' && this.#isConnected && this.#frames.bytesRead === 0
+    const isSilentEnd = kind === 'reset' && this.#isConnected && this.frames.bytesRead === 0
     if (!isSilentEnd || this.options.openSocket !== undefined) return undefined
     return 'the peer closed the connection without responding. If it uses TLS, set axoniq.axonserver.ssl.enabled on this node too'
   }

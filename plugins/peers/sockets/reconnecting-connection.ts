@@ -6,7 +6,7 @@ import {
   type OpenedFrame,
   type Welcome
 } from '../../../src/peers/index.js'
-import { createHello, type LocalIdentity } from './identity.js'
+import type { LocalIdentity } from './identity.js'
 import {
   type ConnectionOptions,
   type LossKind,
@@ -64,17 +64,17 @@ export class ReconnectingConnection {
 
   /** Bytes written but not yet accepted by the operating system. */
   get unsentBytes(): number {
-    return this.#connection?.unsentBytes ?? 0
+    return this.#connection?.frames.unsentBytes ?? 0
   }
 
   /** Sends a frame on the open connection. Returns false on backpressure: the frame is still sent, but wait for `onDrain`. */
   write(frame: Buffer): boolean {
-    return this.#connection?.write(frame) ?? true
+    return this.#connection?.frames.write(frame) ?? true
   }
 
   /** Sends frames that already have their length prefixes, in one system call. */
   writeAll(buffers: readonly Buffer[]): boolean {
-    return this.#connection?.writeAll(buffers) ?? true
+    return this.#connection?.frames.writeAll(buffers) ?? true
   }
 
   /** Starts connecting, unless a connection exists or a retry is already scheduled. */
@@ -112,8 +112,7 @@ export class ReconnectingConnection {
       onLost: (kind, reason) => this.#onLost(connection, kind, reason)
     })
     this.#connection = connection
-    const hello = createHello(identity, { lane, target, targetIncarnation: address.incarnation })
-    connection.startHandshake(hello, identity.tokens)
+    connection.startHandshake(identity, { lane, target, targetIncarnation: address.incarnation })
     this.events.onAttempt?.()
   }
 

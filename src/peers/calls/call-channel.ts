@@ -67,12 +67,12 @@ export abstract class CallChannel<Call extends ChannelCall> {
   readonly clock: Clock
   protected readonly calls = new Map<number, Call>()
   protected readonly batch = new FrameBatch()
-  protected readonly counters: CallCounters
+  readonly counters: CallCounters
   /** Bytes that are waiting for flow-control credit. */
   queuedBytes = 0
   heldBytes = 0
-  /** Number of writes to the connection so far. */
-  protected writes = 0
+  /** Number of writes to the connection so far. A call opened since the last write has not been sent yet. */
+  writes = 0
   protected isClosed = false
   readonly #drainWaiters = new Set<MessageSender>()
   readonly #flushLater = () => this.#flush()
@@ -98,10 +98,6 @@ export abstract class CallChannel<Call extends ChannelCall> {
   /** Bytes that calls have written but that have not been passed to the connection yet. */
   get waitingBytes(): number {
     return this.queuedBytes + this.batch.bytes
-  }
-
-  get isFull(): boolean {
-    return this.waitingBytes > this.limits.waitingBytesMax
   }
 
   /**

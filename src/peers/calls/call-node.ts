@@ -1,6 +1,6 @@
-import { type Clock, formatAddress, systemClock, type Timer } from '../../kernel/index.js'
+import { type Clock, formatAddress, systemClock } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall, PeerTarget } from '../node-calls.js'
+import type { NodeCallRequest, NodeCalls, PeerTarget } from '../node-calls.js'
 
 export interface CallNodeOptions {
   readonly timeoutMs: number
@@ -25,50 +25,31 @@ export function callNode(
   target: PeerTarget,
   request: NodeCallRequest,
   message: Buffer,
-  options: CallNodeOptions
+  { timeoutMs, clock = systemClock }: CallNodeOptions
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const response = new PendingResponse(resolve, reject)
-    const call = calls.open(target, request, response)
-    response.wait(call, target, options)
+    let response: Buffer | undefined
+    const fail = (error: ServerError, isUnprocessed = false) => {
+      timer.cancel()
+      reject(new NodeCallError(error, isUnprocessed))
+    }
+    const call = calls.open(target, request, {
+      onMessage: received => {
+        response = received
+      },
+      onEnd: () => {
+        timer.cancel()
+        if (response !== undefined) resolve(response)
+        else fail(new ServerError('AXONIQ-0001', 'The peer ended the call without a response'))
+      },
+      onFail: fail
+    })
+    const timer = clock.after(timeoutMs, () => {
+      call.cancel()
+      const node = typeof target === 'string' ? target : formatAddress(target.host, target.port)
+      fail(new ServerError('AXONIQ-1500', `Node ${node} did not respond within ${timeoutMs} ms`))
+    })
     call.write(message)
     call.end()
   })
-}
-
-class PendingResponse implements NodeCallListener {
-  #message: Buffer | undefined
-  #timer: Timer | undefined
-
-  constructor(
-    private readonly resolve: (message: Buffer) => void,
-    private readonly reject: (error: NodeCallError) => void
-  ) {}
-
-  wait(call: OutgoingCall, target: PeerTarget, { timeoutMs, clock = systemClock }: CallNodeOptions): void {
-    this.#timer = clock.after(timeoutMs, () => {
-      call.cancel()
-      const node = typeof target === 'string' ? target : formatAddress(target.host, target.port)
-      this.#fail('AXONIQ-1500', `Node ${node} did not respond within ${timeoutMs} ms`)
-    })
-  }
-
-  onMessage(message: Buffer): void {
-    this.#message = message
-  }
-
-  onEnd(): void {
-    this.#timer?.cancel()
-    if (this.#message === undefined) this.#fail('AXONIQ-0001', 'The peer ended the call without a response')
-    else this.resolve(this.#message)
-  }
-
-  onFail(error: ServerError, isUnprocessed: boolean): void {
-    this.#timer?.cancel()
-    this.reject(new NodeCallError(error, isUnprocessed))
-  }
-
-  #fail(code: 'AXONIQ-0001' | 'AXONIQ-1500', message: string): void {
-    this.reject(new NodeCallError(new ServerError(code, message), false))
-  }
 }

@@ -75,8 +75,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
   }
 
   onRemoteEnd(): void {
-    if (this.receiver.isIdle) this.guarded(() => this.onHalfClose())
-    else this.receiver.whenDrained(() => this.guarded(() => this.onHalfClose()))
+    this.receiver.whenDrained(() => this.guarded(() => this.onHalfClose()))
   }
 
   onRemoteFail(): void {

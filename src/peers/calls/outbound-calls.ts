@@ -47,18 +47,9 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     return id > this.#lastReceivedId
   }
 
-  /** Number of writes to the connection so far. A call opened since the last write has not been sent yet. */
-  get writeCount(): number {
-    return this.writes
-  }
-
   sendCancel(id: number): void {
     writeFailure(this.batch, id, undefined)
     this.schedule()
-  }
-
-  countFailure(): void {
-    this.counters.failed++
   }
 
   /** Logs an exception thrown by a listener, which indicates a bug in this node. */
@@ -87,7 +78,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
         'AXONIQ-1900',
         `The limit of ${callsMax} concurrent calls to node ${node} has been reached`
       )
-    if (!this.isFull) return undefined
+    if (this.waitingBytes <= waitingBytesMax) return undefined
     return new ServerError('AXONIQ-1900', `More than ${waitingBytesMax} bytes are queued for node ${node}`)
   }
 }
@@ -106,7 +97,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
     private readonly id: number,
     private readonly listener: NodeCallListener
   ) {
-    this.#openedAt = channel.writeCount
+    this.#openedAt = channel.writes
     this.sender = new MessageSender(channel, id, this)
     this.receiver = new MessageReceiver(channel, id, this)
   }
@@ -159,7 +150,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   onBroken(reason: string): void {
     // The response is complete and only waiting for its paused reader.
     if (this.receiver.isEndPending) return
-    const isUnsent = this.channel.writeCount === this.#openedAt
+    const isUnsent = this.channel.writes === this.#openedAt
     this.#fail(this.channel.notConnectedError(reason), isUnsent || this.channel.wasNeverReceived(this.id))
   }
 
@@ -180,7 +171,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   #failOverLimit(reason: string): void {
     if (this.#isClosed) return
     this.cancel()
-    this.channel.countFailure()
+    this.channel.counters.failed++
     this.#isFailurePending = true
     this.channel.clock.defer(() => {
       if (this.#isFailurePending) this.listener.onFail(new ServerError('AXONIQ-1900', reason), false)
@@ -196,7 +187,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   #fail(error: ServerError, isUnprocessed: boolean): void {
     if (this.#isClosed) return
     this.#close()
-    this.channel.countFailure()
+    this.channel.counters.failed++
     this.listener.onFail(error, isUnprocessed)
   }
 

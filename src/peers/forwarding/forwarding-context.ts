@@ -1,7 +1,6 @@
 import type { Clock } from '../../kernel/index.js'
-import type { RouteResolver } from '../../wire/grpc/index.js'
+import type { MemoryQuota, RouteResolver } from '../../wire/grpc/index.js'
 import type { NodeCalls } from '../node-calls.js'
-import type { RetryBuffer } from './retry-buffer.js'
 import type { RouteWatcher } from './route-watcher.js'
 import type { ProxiedStreams } from './stream-proxy.js'
 
@@ -17,7 +16,8 @@ export interface ForwardingOptions {
 
 /** State shared by all forwarded calls. */
 export interface ForwardingContext extends ForwardingOptions {
-  readonly retryBuffer: RetryBuffer
+  /** Bounds the requests that are retained, in order to retry them, until another node has responded. */
+  readonly retryBuffer: MemoryQuota
   readonly watcher: RouteWatcher
   readonly proxied: ProxiedStreams
   readonly counts: ForwardingCounts

@@ -1,7 +1,7 @@
 import { counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
 import type { GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
+import { MemoryQuota } from '../../wire/grpc/index.js'
 import type { ForwardingContext, ForwardingOptions } from './forwarding-context.js'
-import { RetryBuffer } from './retry-buffer.js'
 import { retryableClientStream } from './retryable-stream.js'
 import { retryableUnary } from './retryable-unary.js'
 import { RouteWatcher } from './route-watcher.js'
@@ -20,7 +20,7 @@ export class Forwarding implements MetricsSource {
   constructor(options: ForwardingOptions) {
     this.#context = {
       ...options,
-      retryBuffer: new RetryBuffer(options.retryBufferBytesMax ?? RETRY_BUFFER_BYTES_MAX),
+      retryBuffer: new MemoryQuota(options.retryBufferBytesMax ?? RETRY_BUFFER_BYTES_MAX),
       watcher: new RouteWatcher(options.routes),
       proxied: new ProxiedStreams(),
       counts: { sent: 0, retried: 0, waiting: 0 }
@@ -49,7 +49,7 @@ export class Forwarding implements MetricsSource {
     yield gauge(
       'myelin.forwarding.kept',
       'Bytes of requests buffered for retries',
-      retryBuffer.bytes,
+      retryBuffer.usedBytes,
       {},
       'bytes'
     )

@@ -14,7 +14,7 @@ export class NodeSearch {
   constructor(
     private readonly context: string,
     public route: CallRoute,
-    private readonly forwarding: ForwardingContext
+    readonly forwarding: ForwardingContext
   ) {}
 
   /** The node to try next, or undefined if there currently is none. */

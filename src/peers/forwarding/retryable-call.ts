@@ -16,6 +16,8 @@ import type { NodeSearch } from './node-search.js'
 
 /** Larger calls use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
+/** Charged to the retry buffer for each message, so that the number of empty messages is bounded too. */
+const MESSAGE_OVERHEAD_BYTES = 128
 
 /**
  * A call with a single response. Its messages are retained until the response arrives, so that they can be sent to the next leader if the
@@ -23,16 +25,17 @@ const SMALL_BYTES = 64 * 1024
  * call.
  */
 export abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
+  readonly #forwarding: ForwardingContext
   #remote: OutgoingCall | undefined
   #retainedBytes = 0
   #isEnded = false
 
   constructor(
     call: Call,
-    protected readonly search: NodeSearch,
-    private readonly forwarding: ForwardingContext
+    protected readonly search: NodeSearch
   ) {
     super(call)
+    this.#forwarding = search.forwarding
   }
 
   protected get isEnded(): boolean {
@@ -51,24 +54,30 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
 
   /** Handles a rejection or failure from the local service. */
   fail(error: unknown): void {
-    if (isLeadershipError(error)) this.#onRejected(this.forwarding.routes.node, error)
-    else this.#retryOrFinish(this.forwarding.routes.node, error)
+    if (isLeadershipError(error)) this.#onRejected(this.#forwarding.routes.node, error)
+    else this.#retryOrFinish(this.#forwarding.routes.node, error)
   }
 
   /** Sends the complete call to the node that currently serves it. */
   protected deliver(): void {
     const { node } = this.search
     if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.context, this.search.route))
-    else if (node === this.forwarding.routes.node) this.#serve()
+    else if (node === this.#forwarding.routes.node) this.#serve()
     else this.#send(node)
   }
 
   /** Charges messages to the retry buffer. If it is full, fails the call and returns false. */
   protected retain(messages: readonly Buffer[]): boolean {
-    const taken = this.forwarding.retryBuffer.reserve(this.peer, messages)
-    if (typeof taken === 'number') this.#retainedBytes += taken
-    else this.finish(taken)
-    return typeof taken === 'number'
+    const { retryBuffer } = this.#forwarding
+    let bytes = messages.length * MESSAGE_OVERHEAD_BYTES
+    for (const message of messages) bytes += message.length
+    if (retryBuffer.tryAcquire(this.peer, bytes)) {
+      this.#retainedBytes += bytes
+      return true
+    }
+    const reason = `${retryBuffer.usedBytes} bytes of requests are already waiting for other nodes; retry later`
+    this.finish(new ServerError('AXONIQ-1900', reason))
+    return false
   }
 
   protected finish(error: unknown): void {
@@ -82,7 +91,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     this.#isEnded = true
     this.#remote?.cancel()
     this.#remote = undefined
-    this.forwarding.retryBuffer.release(this.peer, this.#retainedBytes)
+    this.#forwarding.retryBuffer.release(this.peer, this.#retainedBytes)
     this.#retainedBytes = 0
   }
 
@@ -96,7 +105,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
 
   #send(node: string): void {
     if (!this.#ensureRetained()) return
-    const { calls, counts } = this.forwarding
+    const { calls, counts } = this.#forwarding
     const { path, context, messages } = this
     const lane = this.#retainedBytes > SMALL_BYTES ? 'data' : 'messages'
     let written = 0

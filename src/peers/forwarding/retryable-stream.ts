@@ -15,12 +15,10 @@ export function retryableClientStream(
   route: CallRoute,
   forwarding: ForwardingContext
 ): StreamMethod {
-  return { ...method, open: call => new RetryableStream(method, call, { route, forwarding }) }
-}
-
-interface RetryableStreamOptions {
-  readonly route: CallRoute
-  readonly forwarding: ForwardingContext
+  return {
+    ...method,
+    open: call => new RetryableStream(method, call, new NodeSearch(call.context, route, forwarding))
+  }
 }
 
 /**
@@ -39,9 +37,9 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
   constructor(
     private readonly method: StreamMethod,
     call: StreamCall,
-    { route, forwarding }: RetryableStreamOptions
+    search: NodeSearch
   ) {
-    super(call, new NodeSearch(call.context, route, forwarding), forwarding)
+    super(call, search)
     this.#repeatable = method.repeatable?.(call)
     if (this.search.isLocal) this.#service = method.open(this)
   }

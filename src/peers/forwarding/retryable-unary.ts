@@ -15,15 +15,9 @@ export function retryableUnary(
       const search = new NodeSearch(call.context, route, forwarding)
       // The local replica can respond, so the call never needs to be forwarded.
       if (route === 'store' && search.isLocal) method.handle(request, call)
-      else new RetryableUnary(method, call, { request, search, forwarding }).start()
+      else new RetryableUnary(method, call, search, request).start()
     }
   }
-}
-
-interface RetryableUnaryOptions {
-  readonly request: Buffer
-  readonly search: NodeSearch
-  readonly forwarding: ForwardingContext
 }
 
 class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
@@ -32,9 +26,10 @@ class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
   constructor(
     private readonly method: UnaryMethod,
     call: UnaryCall,
-    { request, search, forwarding }: RetryableUnaryOptions
+    search: NodeSearch,
+    request: Buffer
   ) {
-    super(call, search, forwarding)
+    super(call, search)
     this.messages = [request]
   }
 

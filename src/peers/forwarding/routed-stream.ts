@@ -23,20 +23,13 @@ export function routedStream(
     open(call) {
       const search = new NodeSearch(call.context, route, forwarding)
       if (method.placeOf === undefined && !method.isEndless && search.isLocal) return method.open(call)
-      return new RoutedStream(method, call, { search, forwarding })
+      return new RoutedStream(method, call, search)
     }
   }
 }
 
-interface RoutedStreamOptions {
-  readonly search: NodeSearch
-  readonly forwarding: ForwardingContext
-}
-
 /** A call with a stream of responses. Its first message determines which node serves it, possibly this one. */
 class RoutedStream implements StreamListener {
-  readonly #search: NodeSearch
-  readonly #forwarding: ForwardingContext
   #target: StreamListener | undefined
   /** Messages received before a node was chosen. A server stream retains its request so that it can be retried on another node. */
   #early: Buffer[] = []
@@ -48,11 +41,8 @@ class RoutedStream implements StreamListener {
   constructor(
     private readonly method: StreamMethod,
     private readonly call: StreamCall,
-    { search, forwarding }: RoutedStreamOptions
-  ) {
-    this.#search = search
-    this.#forwarding = forwarding
-  }
+    private readonly search: NodeSearch
+  ) {}
 
   onMessage(message: Buffer): void {
     if (this.#isEnded) return
@@ -62,7 +52,7 @@ class RoutedStream implements StreamListener {
     }
     this.#early.push(message)
     if (this.#isSearching) return
-    this.#search.route = this.method.placeOf?.(message) ?? this.#search.route
+    this.search.route = this.method.placeOf?.(message) ?? this.search.route
     this.#route()
   }
 
@@ -84,13 +74,13 @@ class RoutedStream implements StreamListener {
   }
 
   #route(): void {
-    const { node } = this.#search
-    if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.call.context, this.#search.route))
+    const { node } = this.search
+    if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.call.context, this.search.route))
     else this.#open(node)
   }
 
   #open(node: string): void {
-    const isLocal = node === this.#forwarding.routes.node
+    const isLocal = node === this.search.forwarding.routes.node
     // Only bidirectional and unbounded streams need watching; the others finish soon on their own.
     const call = this.method.kind === 'bidiStream' || this.method.isEndless ? this.#watched(node) : this.call
     const target = isLocal ? this.method.open(call) : this.#proxy(node, call)
@@ -105,7 +95,7 @@ class RoutedStream implements StreamListener {
   }
 
   #proxy(node: string, call: StreamCall): StreamProxy {
-    const { calls, counts } = this.#forwarding
+    const { calls, counts } = this.search.forwarding
     const { path, context } = call
     counts.sent++
     const proxy: StreamProxy = new StreamProxy({
@@ -128,7 +118,7 @@ class RoutedStream implements StreamListener {
     this.#isSearching = true
     // Messages that still arrive are buffered, bounded by the stream's flow-control window.
     this.call.pause()
-    const isScheduled = this.#search.scheduleRetry(rejectedBy, () => {
+    const isScheduled = this.search.scheduleRetry(rejectedBy, () => {
       if (!this.#isEnded) this.#guarded(() => this.#route())
     })
     if (!isScheduled) this.call.fail(reason)
@@ -150,8 +140,8 @@ class RoutedStream implements StreamListener {
    * proxying the stream.
    */
   #watched(node: string): StreamCall {
-    const { watcher, proxied, routes } = this.#forwarding
-    const { route } = this.#search
+    const { watcher, proxied, routes } = this.search.forwarding
+    const { route } = this.search
     const watched = new ObservedStream(this.call, () => stop(), this.method.finalAnswers?.())
     const end = () => {
       if (this.#isEnded) return

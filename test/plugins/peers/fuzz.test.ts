@@ -162,6 +162,6 @@ t.test('garbage and corrupt streams do not affect other connections', async t =>
   t.equal(a.transport.peers[0]!.losses, 0)
   t.strictSame(a.recorder.unreachables, [])
   await until('only the connections of the legitimate peer remain', () => b.network.openConnections <= 4)
-  const { open, waitingBytes, heldBytes } = b.network.inboundCalls
+  const { openCalls: open, waitingBytes, heldBytes } = b.network.inboundCalls
   t.equal(open + waitingBytes + heldBytes, 0)
 })

@@ -121,10 +121,10 @@ t.test('keeps sending pings while a pong is outstanding', async t => {
     { onFrame: () => {}, onDrain: () => {}, onLost: () => {} }
   )
   t.teardown(() => {
-    connection.abort()
+    connection.frames.destroy()
     server.close()
   })
-  connection.write(encodePing())
+  connection.frames.write(encodePing())
   await until('connected', () => pings === 1)
   clock.advance(300)
   await until('three more pings have arrived', () => pings >= 4)

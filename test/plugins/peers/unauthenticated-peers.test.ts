@@ -36,7 +36,7 @@ function connectRaw(t: Parameters<typeof startNode>[0], port: number) {
     onDrain: () => {},
     onLost: (_, reason) => Object.assign(received, { reason, ended: true })
   })
-  t.teardown(() => connection.abort())
+  t.teardown(() => connection.frames.destroy())
   return { received, connection }
 }
 
@@ -50,7 +50,7 @@ t.test('rejects a connection that does not start with a hello, and sends the rea
   ]
   for (const [frame, pattern] of cases) {
     const { received, connection } = connectRaw(t, b.network.port)
-    connection.write(frame)
+    connection.frames.write(frame)
     await until(`the connection is rejected with ${pattern}`, () => received.ended)
     t.match(received.reason, pattern)
   }
@@ -64,8 +64,8 @@ t.test('a malformed frame closes only its own connection', async t => {
   a.transport.send('b', [vote(1, 1)])
   await until('a is connected', () => b.recorder.messages.length === 1)
   const { received, connection } = connectRaw(t, b.network.port)
-  connection.write(encodeHello(helloFrame))
-  connection.write(Buffer.from([0x10, 4, 3, 0, 0, 0, 9, 9]))
+  connection.frames.write(encodeHello(helloFrame))
+  connection.frames.write(Buffer.from([0x10, 4, 3, 0, 0, 0, 9, 9]))
   await until('refused', () => received.ended)
   t.match(received.reason, /malformed at byte/)
   a.transport.send('b', [append(1, 1)])
@@ -76,9 +76,9 @@ t.test('a malformed frame closes only its own connection', async t => {
 t.test('ignores frames from a newer version', async t => {
   const b = await startNode(t, 'b', new Map())
   const { received, connection } = connectRaw(t, b.network.port)
-  connection.write(encodeHello(helloFrame))
-  connection.write(Buffer.from([0x1f, 99, 1, 2, 3]))
-  connection.write(encodeStreamChunk(Buffer.from('not for this lane')))
+  connection.frames.write(encodeHello(helloFrame))
+  connection.frames.write(Buffer.from([0x1f, 99, 1, 2, 3]))
+  connection.frames.write(encodeStreamChunk(Buffer.from('not for this lane')))
   await until('welcome', () => received.kinds.length === 1)
   t.equal(received.ended, false)
   t.equal(b.network.inbound.refused, 0)
@@ -87,10 +87,10 @@ t.test('ignores frames from a newer version', async t => {
 t.test('a second connection from the same node on the same lane replaces the first', async t => {
   const b = await startNode(t, 'b', new Map())
   const first = connectRaw(t, b.network.port)
-  first.connection.write(encodeHello(helloFrame))
+  first.connection.frames.write(encodeHello(helloFrame))
   await until('the first is accepted', () => first.received.kinds.length === 1)
   const second = connectRaw(t, b.network.port)
-  second.connection.write(encodeHello(helloFrame))
+  second.connection.frames.write(encodeHello(helloFrame))
   await until('the first is closed', () => first.received.ended)
   t.equal(second.received.ended, false)
 })
@@ -100,7 +100,7 @@ t.test('closes a connection that has not completed the handshake after five seco
   const b = await startNode(t, 'b', new Map(), { clock })
   const { received } = connectRaw(t, b.network.port)
   const other = connectRaw(t, b.network.port)
-  other.connection.write(encodeHello(helloFrame))
+  other.connection.frames.write(encodeHello(helloFrame))
   await until('the other is accepted', () => other.received.kinds.length === 1)
   clock.advance(5000)
   await until('ended', () => received.ended)
