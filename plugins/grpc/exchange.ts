@@ -29,8 +29,6 @@ export interface ExchangeOptions {
   readonly callers: CallerRegistry
   /** Limits the memory of calls to methods that require no token. */
   readonly anonymousCalls: MemoryQuota
-  readonly messageBytesMax: number
-  readonly streamBufferBytes: number
 }
 
 /** Maximum message size, before and after decompression, for a method that requires no token. */
@@ -120,7 +118,7 @@ export abstract class Exchange implements ServerCall, CallListener {
   protected abstract release(): boolean
 
   onError(error: GrpcStatusError): void {
-    this.abort(() => this.fail(error))
+    this.abort(error)
   }
 
   onAbort(): boolean {
@@ -142,10 +140,10 @@ export abstract class Exchange implements ServerCall, CallListener {
     this.call.finish(status, description, errorCode)
   }
 
-  /** Ends the call for a reason that did not originate in the service, then notifies the service. */
-  protected abort(end: () => void): void {
+  /** Fails the call for a reason that did not originate in the service, then notifies the service. */
+  protected abort(error: unknown): void {
     if (this.#isEnded) return
-    end()
+    this.fail(error)
     this.guarded(() => this.release())
   }
 
@@ -154,7 +152,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     try {
       run()
     } catch (error) {
-      this.abort(() => this.fail(error))
+      this.abort(error)
     }
   }
 
@@ -199,7 +197,7 @@ export abstract class Exchange implements ServerCall, CallListener {
         if (!this.#isEnded) this.#admit(identity)
         if (!this.#isEnded && !this.isPaused) this.call.resume()
       })
-      .catch((error: unknown) => this.abort(() => this.fail(error)))
+      .catch((error: unknown) => this.abort(error))
   }
 
   #admit(identity: Identity | undefined): void {
@@ -215,7 +213,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     this.rights = new CallRights(this.options.access!, identity, operation)
     this.rights.check(context)
     this.options.callers.markAuthenticated(this.peer)
-    this.#unwatch = this.rights.hold(context, error => this.abort(() => this.fail(error)))
+    this.#unwatch = this.rights.hold(context, error => this.abort(error))
   }
 
   #close(): void {
@@ -228,4 +226,9 @@ export abstract class Exchange implements ServerCall, CallListener {
 
 function readContext(metadata: CallMetadata): string {
   return metadata.get('axoniq-context') || metadata.get('context') || 'default'
+}
+
+export function messageCountError(received: 'none' | 'more than one'): GrpcStatusError {
+  const message = `The method expects one request message but received ${received}`
+  return new GrpcStatusError(GrpcStatus.INTERNAL, message)
 }

@@ -18,7 +18,7 @@ import {
   type LocalCalls
 } from '../../src/wire/grpc/index.js'
 import { type AccessGate, ServerError } from '../../src/wire/index.js'
-import { grpcMetrics } from './grpc-metrics.js'
+import { grpcMeasurements } from './grpc-metrics.js'
 import { GrpcServer, type GrpcServerOptions } from './grpc-server.js'
 import { HealthService } from './health-service.js'
 import { LocalExchange } from './local-exchange.js'
@@ -136,7 +136,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   }
 
   *measurements(): Iterable<Measurement> {
-    if (this.#server !== undefined) yield* grpcMetrics(this.#server).measurements()
+    if (this.#server !== undefined) yield* grpcMeasurements(this.#server)
     if (this.#forwarding !== undefined) yield* this.#forwarding.measurements()
   }
 }

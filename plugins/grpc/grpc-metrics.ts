@@ -1,91 +1,29 @@
-import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
+import { counter, gauge, type Measurement, type Tags } from '../../src/kernel/index.js'
 import type { GrpcServer } from './grpc-server.js'
 import type { MethodCounters } from './method-table.js'
 
-type MethodMetric = Pick<Measurement, 'name' | 'kind' | 'description' | 'unit'> & {
-  readonly read: (counters: MethodCounters) => number
+/** Yields the metrics of the connections and of every method that has been called at least once. */
+export function* grpcMeasurements(server: GrpcServer): Iterable<Measurement> {
+  for (const { method, counters } of server.methods.methods)
+    if (counters.calls > 0) yield* methodMeasurements(counters, { method: method.path.slice(1) })
+  const { connections, reassembly, anonymousCalls } = server
+  yield gauge('grpc.server.awaited', 'Bytes buffered for incomplete messages', reassembly.bytes, {}, 'bytes')
+  yield gauge('grpc.server.connections', 'Open connections', connections.open)
+  const refused = 'Connections rejected because myelin.grpc.max-connections was reached'
+  yield counter('grpc.server.connections.refused', refused, connections.dropped)
+  const anonymous = 'Memory reserved for calls that require no token'
+  yield gauge('grpc.server.anonymous.memory', anonymous, anonymousCalls.usedBytes, {}, 'bytes')
+  yield* server.transport.measurements()
 }
 
-const METHOD_METRICS: readonly MethodMetric[] = [
-  { name: 'grpc.server.calls', kind: 'counter', description: 'Calls started', read: stats => stats.calls },
-  {
-    name: 'grpc.server.calls.active',
-    kind: 'gauge',
-    description: 'Calls in progress',
-    read: stats => stats.active
-  },
-  {
-    name: 'grpc.server.errors',
-    kind: 'counter',
-    description: 'Calls that ended with an error status',
-    read: stats => stats.errors
-  },
-  {
-    name: 'grpc.server.cancelled',
-    kind: 'counter',
-    description: 'Calls cancelled by the client or by a lost connection',
-    read: stats => stats.cancelled
-  },
-  {
-    name: 'grpc.server.messages.received',
-    kind: 'counter',
-    description: 'Messages received',
-    read: stats => stats.messagesReceived
-  },
-  {
-    name: 'grpc.server.messages.sent',
-    kind: 'counter',
-    description: 'Messages sent',
-    read: stats => stats.messagesSent
-  },
-  {
-    name: 'grpc.server.received',
-    kind: 'counter',
-    unit: 'bytes',
-    description: 'Bytes received',
-    read: stats => stats.bytesReceived
-  },
-  {
-    name: 'grpc.server.sent',
-    kind: 'counter',
-    unit: 'bytes',
-    description: 'Bytes sent',
-    read: stats => stats.bytesSent
-  }
-]
-
-/** Returns the metrics of the connections and of every method that has been called at least once. */
-export function grpcMetrics(server: GrpcServer): MetricsSource {
-  return {
-    *measurements() {
-      for (const { method, counters } of server.methods.methods) {
-        if (counters.calls === 0) continue
-        const tags = { method: method.path.slice(1) }
-        for (const { read, ...metric } of METHOD_METRICS) yield { ...metric, tags, value: read(counters) }
-      }
-      const { open, dropped } = server.connections
-      yield {
-        name: 'grpc.server.awaited',
-        kind: 'gauge',
-        unit: 'bytes',
-        description: 'Bytes buffered for incomplete messages',
-        value: server.reassembly.bytes
-      }
-      yield { name: 'grpc.server.connections', kind: 'gauge', description: 'Open connections', value: open }
-      yield {
-        name: 'grpc.server.connections.refused',
-        kind: 'counter',
-        description: 'Connections rejected because myelin.grpc.max-connections was reached',
-        value: dropped
-      }
-      yield gauge(
-        'grpc.server.anonymous.memory',
-        'Memory reserved for calls that require no token',
-        server.anonymousCalls.usedBytes,
-        {},
-        'bytes'
-      )
-      yield* server.transport.measurements()
-    }
-  }
+function* methodMeasurements(counters: MethodCounters, tags: Tags): Iterable<Measurement> {
+  yield counter('grpc.server.calls', 'Calls started', counters.calls, tags)
+  yield gauge('grpc.server.calls.active', 'Calls in progress', counters.active, tags)
+  yield counter('grpc.server.errors', 'Calls that ended with an error status', counters.errors, tags)
+  const cancelled = 'Calls cancelled by the client or by a lost connection'
+  yield counter('grpc.server.cancelled', cancelled, counters.cancelled, tags)
+  yield counter('grpc.server.messages.received', 'Messages received', counters.messagesReceived, tags)
+  yield counter('grpc.server.messages.sent', 'Messages sent', counters.messagesSent, tags)
+  yield counter('grpc.server.received', 'Bytes received', counters.bytesReceived, tags, 'bytes')
+  yield counter('grpc.server.sent', 'Bytes sent', counters.bytesSent, tags, 'bytes')
 }

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { type Clock, type Logger, systemClock } from '../../src/kernel/index.js'
+import { type Clock, systemClock } from '../../src/kernel/index.js'
 import { type ContextGate, type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
 import { ReassemblyBudget, type TransportCall } from '../../src/wire/http2/index.js'
 import { type AccessGate, type PortTls, TcpListener } from '../../src/wire/index.js'
@@ -9,12 +9,16 @@ import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
 import { MethodTable } from './method-table.js'
 import { OwnTransport } from './own/own-transport.js'
 import { StreamExchange } from './stream-exchange.js'
-import type { Transport } from './transport.js'
+import type { Transport, TransportOptions } from './transport.js'
 import { UnaryExchange } from './unary-exchange.js'
 
 export type TransportName = 'own' | 'grpc-js'
 
-export interface GrpcServerOptions {
+export interface GrpcServerOptions
+  extends Pick<
+    TransportOptions,
+    'log' | 'keepAliveMs' | 'keepAliveTimeoutMs' | 'messageBytesMax' | 'streamBufferBytes'
+  > {
   readonly transport: TransportName
   readonly port: number
   readonly host?: string | undefined
@@ -24,12 +28,6 @@ export interface GrpcServerOptions {
   readonly gate?: ContextGate | undefined
   readonly clock?: Clock
   readonly access?: AccessGate | undefined
-  readonly log: Logger
-  /** Idle time before a keepalive ping. 0 disables keepalive. */
-  readonly keepAliveMs: number
-  readonly keepAliveTimeoutMs: number
-  readonly messageBytesMax: number
-  readonly streamBufferBytes: number
   readonly reassemblyBytesMax?: number
   readonly connectionsMax: number
   readonly drainMs: number

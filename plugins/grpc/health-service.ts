@@ -64,7 +64,7 @@ export class HealthService implements GrpcService {
 
   setServing(serving: boolean): void {
     this.#serving = serving
-    for (const watch of this.#watches) watch.refresh()
+    this.#recheck()
   }
 
   async #check(service: string): Promise<Buffer> {

@@ -1,3 +1,4 @@
+import { type FileDescriptor, fileDescriptors } from '../../src/wire/generated/descriptors.js'
 import {
   type ServerReflectionRequest as Request,
   ServerReflectionRequest,
@@ -5,7 +6,6 @@ import {
 } from '../../src/wire/generated/grpc/reflection/v1/reflection.js'
 import type { GrpcMethod, GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, GrpcStatus } from '../../src/wire/index.js'
-import { DescriptorIndex } from './descriptor-index.js'
 
 type Response = NonNullable<ServerReflectionResponse['messageResponse']>
 
@@ -18,8 +18,6 @@ export class ReflectionService implements GrpcService {
     operation: 'AUTHENTICATED',
     open: call => this.#open(call)
   }))
-
-  readonly #descriptors = new DescriptorIndex()
 
   constructor(private readonly services: () => readonly string[]) {}
 
@@ -51,9 +49,9 @@ export class ReflectionService implements GrpcService {
           value: { service: this.services().map(name => ({ name })) }
         }
       case 'fileByFilename':
-        return this.#files(this.#descriptors.named(request.value), `Unknown file "${request.value}"`)
+        return withImports(fileNamed(request.value), `Unknown file "${request.value}"`)
       case 'fileContainingSymbol':
-        return this.#files(this.#descriptors.defining(request.value), `Unknown symbol "${request.value}"`)
+        return withImports(fileDefining(request.value), `Unknown symbol "${request.value}"`)
       case 'fileContainingExtension':
       case 'allExtensionNumbersOfType':
         return failure(GrpcStatus.NOT_FOUND, 'No extensions are defined')
@@ -61,14 +59,19 @@ export class ReflectionService implements GrpcService {
         return failure(GrpcStatus.INVALID_ARGUMENT, 'The request does not specify what to look up')
     }
   }
+}
 
-  #files(file: Parameters<DescriptorIndex['withImports']>[0] | undefined, missing: string): Response {
-    if (file === undefined) return failure(GrpcStatus.NOT_FOUND, missing)
-    return {
-      $case: 'fileDescriptorResponse',
-      value: { fileDescriptorProto: this.#descriptors.withImports(file) }
-    }
-  }
+const fileNamed = (name: string) => fileDescriptors.find(file => file.name === name)
+const fileDefining = (symbol: string) => fileDescriptors.findLast(file => file.symbols.includes(symbol))
+
+/** Responds with the descriptors of a file and its transitive imports, starting with the file itself. */
+function withImports(file: FileDescriptor | undefined, missing: string): Response {
+  if (file === undefined) return failure(GrpcStatus.NOT_FOUND, missing)
+  const files = new Set([file])
+  for (const { dependencies } of files)
+    for (const dependency of dependencies.flatMap(name => fileNamed(name) ?? [])) files.add(dependency)
+  const fileDescriptorProto = [...files].map(({ base64 }) => Buffer.from(base64, 'base64'))
+  return { $case: 'fileDescriptorResponse', value: { fileDescriptorProto } }
 }
 
 function failure(errorCode: number, errorMessage: string): Response {

@@ -1,7 +1,7 @@
 import type { StreamCall, StreamListener, StreamMethod } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../src/wire/index.js'
-import { Exchange, type ExchangeOptions } from './exchange.js'
+import { Exchange, type ExchangeOptions, messageCountError } from './exchange.js'
 import type { MethodCounters } from './method-table.js'
 
 /** A client-streaming, server-streaming or bidirectional call. */
@@ -24,25 +24,20 @@ export class StreamExchange extends Exchange implements StreamCall {
     this.counters.bytesReceived += message.length
     this.#received++
     if (this.#received > 1 && this.#method.kind === 'serverStream') {
-      this.abort(() =>
-        this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received more than one')
-      )
+      this.abort(messageCountError('more than one'))
       return
     }
     try {
       this.#listener?.onMessage(message)
     } catch (error) {
-      this.abort(() => this.fail(error))
+      this.abort(error)
     }
   }
 
   onEnd(): void {
     if (this.isEnded || this.cancelled) return
-    if (this.#received === 0 && this.#method.kind === 'serverStream') {
-      this.abort(() =>
-        this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received none')
-      )
-    } else this.guarded(() => this.#listener?.onHalfClose())
+    if (this.#received === 0 && this.#method.kind === 'serverStream') this.abort(messageCountError('none'))
+    else this.guarded(() => this.#listener?.onHalfClose())
   }
 
   onDrain(): void {

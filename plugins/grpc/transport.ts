@@ -4,8 +4,6 @@ import type { ReassemblyBudget, TransportCall } from '../../src/wire/http2/index
 
 /** An HTTP/2 and gRPC implementation that serves accepted connections. */
 export interface Transport {
-  /** Number of connections closed because the client did not speak HTTP/2, stopped responding or exceeded a limit. */
-  readonly ended: number
   accept(socket: Duplex): void
   /** Stops accepting calls, and closes each connection once its calls have completed or after `timeoutMs`. */
   drain(timeoutMs: number): void

@@ -1,7 +1,7 @@
 import type { UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
 import { reassemblyLimitError, type TransportCall } from '../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../src/wire/index.js'
-import { Exchange, type ExchangeOptions } from './exchange.js'
+import { Exchange, type ExchangeOptions, messageCountError } from './exchange.js'
 import type { MethodCounters } from './method-table.js'
 
 /** A unary call. The request is passed to the service when the client half-closes. */
@@ -23,7 +23,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     this.counters.messagesReceived++
     this.counters.bytesReceived += message.length
     if (this.#request === undefined) this.#hold(message)
-    else this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received more than one')
+    else this.fail(messageCountError('more than one'))
   }
 
   onEnd(): void {
@@ -32,8 +32,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     if (this.isEnded || this.cancelled) return
     // The caller was authorized when the request arrived, so it gets the result even if its rights are revoked now.
     this.unwatchRights()
-    if (request === undefined)
-      this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received none')
+    if (request === undefined) this.fail(messageCountError('none'))
     else this.#handle(request)
   }
 
@@ -85,7 +84,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     try {
       this.#method.handle(request, this)
     } catch (error) {
-      this.abort(() => this.fail(error))
+      this.abort(error)
     }
   }
 

@@ -11,15 +11,10 @@ import {
   type TransportCall
 } from '../../../src/wire/http2/index.js'
 import type { GrpcStatus } from '../../../src/wire/index.js'
+import type { TransportOptions } from '../transport.js'
 import type { RawCall } from './internals.js'
 import { MessageWriter } from './message-writer.js'
 import { afterRoundTrip } from './round-trips.js'
-
-export interface GrpcJsCallOptions {
-  readonly messageBytesMax: number
-  readonly streamBufferBytes: number
-  readonly reassembly: ReassemblyBudget
-}
 
 /** A grpc-js call whose messages are read from and written to its HTTP/2 stream directly. */
 export class GrpcJsCall implements TransportCall, MessageSink {
@@ -38,7 +33,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   constructor(
     private readonly call: RawCall,
     headers: Metadata,
-    options: GrpcJsCallOptions
+    options: TransportOptions
   ) {
     this.metadata = new HeaderView(headers)
     this.peer = call.getPeer()

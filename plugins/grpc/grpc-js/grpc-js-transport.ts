@@ -35,10 +35,6 @@ export class GrpcJsTransport implements Transport {
     this.#sessions = new SessionWatchdog(getHttp2Server(this.#server), options.sessionCheckMs)
   }
 
-  get ended(): number {
-    return this.#sessions.dropped
-  }
-
   accept(socket: Duplex): void {
     this.#injector.injectConnection(socket)
   }
@@ -55,7 +51,9 @@ export class GrpcJsTransport implements Transport {
 
   *measurements(): Iterable<Measurement> {
     const description = 'Connections closed by the server'
-    yield counter('grpc.server.connections.ended', description, this.ended, { reason: 'protocol' })
+    yield counter('grpc.server.connections.ended', description, this.#sessions.dropped, {
+      reason: 'protocol'
+    })
   }
 }
 

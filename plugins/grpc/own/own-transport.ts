@@ -41,10 +41,6 @@ export class OwnTransport implements Transport {
     }
   }
 
-  get ended(): number {
-    return Object.values(this.#counters.ended).reduce((sum, count) => sum + count, 0)
-  }
-
   accept(socket: Duplex): void {
     const connection = new SocketConnection(socket, this.#options)
     this.#connections.add(connection)

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import t from 'tap'
+import type { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { testTransport } from '../../support/transport.js'
 import { connect, eventually, exchange, serve } from './fixture.js'
@@ -32,7 +33,7 @@ t.test(
       await once(socket, 'close')
       await eventually(() => server.connections.open === 1, `the connection with ${name} is closed`)
     }
-    t.equal(server.transport.ended, 6)
+    t.equal(endedConnections(server), 6)
     const gone = connectTcp(server.port, '127.0.0.1')
     gone.write(Buffer.concat([preface, settings, Buffer.from(attacks['DATA on stream 0'], 'hex')]))
     await once(gone, 'data')
@@ -54,7 +55,7 @@ t.test('a client that closes before sending a request is removed immediately', a
     await once(socket, 'end')
     await eventually(() => server.connections.open === 0, 'the server has closed its side')
   }
-  t.equal(server.transport.ended, 0, 'the periodic check was not needed')
+  t.equal(endedConnections(server), 0, 'the periodic check was not needed')
 })
 
 t.test('a suspended client stays connected when keepalive is disabled', async t => {
@@ -82,3 +83,8 @@ t.test('a client can ping at a high rate, as grpc-java does while reading', asyn
   t.notOk(session.destroyed)
   t.equal((await exchange(session, '/test.Service/Echo', [Buffer.of(1)])).messages.length, 1)
 })
+
+function endedConnections({ transport }: GrpcServer): number {
+  const ended = [...transport.measurements()].filter(({ name }) => name === 'grpc.server.connections.ended')
+  return ended.reduce((sum, { value }) => sum + value, 0)
+}
