@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto'
-import { counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+import { type Clock, counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
 import { expiryMs, formatDate } from './material/key-pair.js'
 import type { TlsMaterial } from './material/material.js'
 import { issuerOf, namesOf } from './material/names.js'
@@ -26,26 +26,26 @@ export function criticalCertificates({ certificate, authority }: TlsMaterial): r
 }
 
 /** Creates the `tls` component of /actuator/health. It describes the certificates in use, which may differ from those on disk. */
-export function tlsHealth(ports: () => readonly ServedPort[], now: () => number): HealthCheck {
+export function tlsHealth(tls: { readonly ports: readonly ServedPort[] }, clock: Clock): HealthCheck {
   return {
     name: 'tls',
     check: () => {
-      const nowMs = now()
+      const nowMs = clock.now()
       const isHealthy = ({ material, refusal }: ServedPort) =>
         refusal === undefined &&
         !criticalCertificates(material).some(certificate => isExpiring(certificate, nowMs))
-      const details = Object.fromEntries(ports().map(port => [port.config.port, describe(port, nowMs)]))
-      return { status: ports().every(isHealthy) ? 'UP' : 'WARN', details }
+      const details = Object.fromEntries(tls.ports.map(port => [port.config.port, describe(port, nowMs)]))
+      return { status: tls.ports.every(isHealthy) ? 'UP' : 'WARN', details }
     }
   }
 }
 
-export function tlsMetrics(ports: () => readonly ServedPort[], now: () => number): MetricsSource {
+export function tlsMetrics(tls: { readonly ports: readonly ServedPort[] }, clock: Clock): MetricsSource {
   return {
     *measurements() {
-      for (const { config, material, handshakes, refusal } of ports()) {
+      for (const { config, material, handshakes, refusal } of tls.ports) {
         const tags = { port: config.port }
-        const days = (expiryMs(material.certificate) - now()) / DAY_MS
+        const days = (expiryMs(material.certificate) - clock.now()) / DAY_MS
         yield gauge('myelin.tls.certificate.days', 'Days until the certificate expires', days, tags)
         const isRefused =
           '1 if updated certificate files were rejected as invalid or inconsistent, otherwise 0'

@@ -19,15 +19,9 @@ export default definePlugin({
       return new TlsPorts({ clock: bound.get(Clock), log, checkIntervalMs })
     })
     services.bind(Tls, bound => bound.get(TlsPortsToken))
-    services.add(MetricsSource, bound => {
-      const ports = bound.get(TlsPortsToken)
-      return tlsMetrics(() => ports.ports, bound.get(Clock).now)
-    })
-    if (!isTlsEnabled(settings)) return
-    services.add(HealthCheck, bound => {
-      const ports = bound.get(TlsPortsToken)
-      return tlsHealth(() => ports.ports, bound.get(Clock).now)
-    })
+    services.add(MetricsSource, bound => tlsMetrics(bound.get(TlsPortsToken), bound.get(Clock)))
+    if (isTlsEnabled(settings))
+      services.add(HealthCheck, bound => tlsHealth(bound.get(TlsPortsToken), bound.get(Clock)))
   },
   start: ({ services, settings }) => services.get(TlsPortsToken).start(portConfigs(settings)),
   stop: ({ services }) => services.get(TlsPortsToken).stop(),

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { SecureContext, SecureContextOptions, Server, TLSSocket, TlsOptions } from 'node:tls'
+import type { SecureContext, Server, TLSSocket, TlsOptions } from 'node:tls'
 import { checkServerIdentity } from 'node:tls'
 import type { Clock, Logger } from '../../src/kernel/index.js'
 import type { PortTls } from '../../src/wire/index.js'
@@ -7,11 +7,6 @@ import { HandshakeLog } from './handshake-log.js'
 import type { TlsMaterial } from './material/material.js'
 import { commonNameOf, subjectOf, uriOf } from './material/names.js'
 import type { PortConfig } from './port-config.js'
-
-export interface ServedPortOptions {
-  readonly clock: Clock
-  readonly log: Logger
-}
 
 const HANDSHAKE_MS_MAX = 10_000
 
@@ -24,24 +19,16 @@ export class ServedPort implements PortTls {
 
   constructor(
     readonly config: PortConfig,
-    private served: TlsMaterial,
-    options: ServedPortOptions
+    public material: TlsMaterial,
+    options: { readonly clock: Clock; readonly log: Logger }
   ) {
     this.handshakes = new HandshakeLog(config.port, options)
-  }
-
-  get material(): TlsMaterial {
-    return this.served
-  }
-
-  get context(): SecureContextOptions {
-    return this.served.context
   }
 
   get options(): TlsOptions {
     const { clientAuth, port, protocols } = this.config
     return {
-      ...this.context,
+      ...this.material.context,
       requestCert: clientAuth !== 'none',
       // A peer node's certificate is verified later, in `refusalOf`, so that a rejected node can be told why.
       rejectUnauthorized: clientAuth === 'require' && port !== 'internal',
@@ -92,7 +79,7 @@ export class ServedPort implements PortTls {
 
   /** Switches new connections to the given certificates. Existing connections stay open. */
   serve(material: TlsMaterial): void {
-    this.served = material
+    this.material = material
     this.refusal = undefined
     // `setSecureContext` resets any option that is omitted, so pass the complete context.
     for (const server of this.#servers) {

@@ -191,7 +191,7 @@ t.test('HTTP accepts PKCS#12 files with old and new ciphers, and finds the key b
     }
     const [http] = (await start(properties)).ports
     t.equal(http!.config.port, 'http')
-    t.equal(http!.context.cert, certificate + authority.issued.certificate, 'the chain is complete')
+    t.equal(http!.material.context.cert, certificate + authority.issued.certificate, 'the chain is complete')
     await t.rejects(start({ ...properties, 'server.ssl.key-store-password': 'wrong' }), {
       message: /cannot be opened with the configured password\. Check server\.ssl\.key-store-password/
     })

@@ -85,7 +85,7 @@ t.test('serves renewed certificates without a restart, and open streams continue
   const isRefused = (line: string) => /does not match the certificate/.test(line) && /"grpc"/.test(line)
   await eventually(() => logLines.some(isRefused), 'the incomplete renewal is reported')
   t.equal(await shown(), 'first', 'the old certificate and key stay in use')
-  const health = tlsHealth(() => ports.ports, Date.now)
+  const health = tlsHealth(ports, systemClock)
   t.match(await health.check(), {
     status: 'WARN',
     details: { grpc: { refused: /does not match the certificate/, daysLeft: 99 } }
@@ -100,7 +100,7 @@ t.test('serves renewed certificates without a restart, and open streams continue
   await exchangeOne()
   t.match(await health.check(), { status: 'UP' })
   t.equal(logLines.filter(isRefused).length, 1, 'it is logged once')
-  const measurements = [...tlsMetrics(() => ports.ports, Date.now).measurements()]
+  const measurements = [...tlsMetrics(ports, systemClock).measurements()]
   const days = measurements.find(({ name }) => name === 'myelin.tls.certificate.days')
   t.equal(Math.round(days!.value), 100)
 })
@@ -149,7 +149,7 @@ t.test('also reports a CA that expires soon', async t => {
     ports,
     said: logLines
   } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
-  const health = tlsHealth(() => ports.ports, Date.now)
+  const health = tlsHealth(ports, systemClock)
   t.match(await health.check(), { status: 'UP' })
   const old = issue({ name: 'Old', hosts: [], use: 'authority', days: 365, nowMs: Date.now() - 340 * day })
   writeFileSync(join(directory, 'clients.pem'), old.certificate)
