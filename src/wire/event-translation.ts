@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { FieldReader, readEmbeddedMessage } from './scan/field-reader.js'
+import { FieldReader, readEmbeddedMessage, readOccurrences } from './scan/field-reader.js'
 import { formatJavaDouble } from './scan/java-double.js'
 import { encodeInt64Fields, wrapMessage } from './scan/splice.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'
@@ -20,7 +20,6 @@ const Tagged = { event: 1, tag: 2 } as const
 /** Field numbers of a `Tag`, which are also those of a protobuf map entry. */
 const Pair = { key: 1, value: 2 } as const
 const TEXT_VALUE = 1
-const LENGTH_DELIMITED = 2
 
 /** Axon Framework 5 fails on an empty version (AxonFramework#4625), so its default version is substituted. */
 const DEFAULT_VERSION = Buffer.from('0.0.1')
@@ -69,7 +68,7 @@ export function toClassicEvent(
     aggregate === undefined ? EMPTY : encodeAggregateFields(aggregate, sequenceNumber),
     encodeInt64Fields([lastNumber(event, Dcb.timestamp)], Classic.timestamp),
     wrapMessage(Classic.payload, payload),
-    ...values(event, Dcb.metaData).map(entry =>
+    ...readOccurrences(event, Dcb.metaData).map(entry =>
       wrapMessage(
         Classic.metaData,
         encodePair(lastValue(entry, Pair.key), wrapMessage(TEXT_VALUE, lastValue(entry, Pair.value)))
@@ -110,21 +109,14 @@ export function isAggregateType(key: Buffer): boolean {
 
 /** Returns the aggregate that a `TaggedEvent` is presented under: its first tag in byte order that is valid UTF-8, if there is one. */
 export function firstAggregate(tagged: Buffer): AggregateKey | undefined {
-  return values(tagged, Tagged.tag)
+  return readOccurrences(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))
     .filter(({ type, id }) => isAggregateType(type) && isUtf8(id))
     .sort((a, b) => a.type.compare(b.type) || a.id.compare(b.id))[0]
 }
 
-function values(message: Buffer, field: number): Buffer[] {
-  const reader = new FieldReader(message)
-  const found: Buffer[] = []
-  while (reader.find((field << 3) | LENGTH_DELIMITED)) found.push(reader.view())
-  return found
-}
-
 function lastValue(message: Buffer, field: number): Buffer {
-  return values(message, field).at(-1) ?? EMPTY
+  return readOccurrences(message, field).at(-1) ?? EMPTY
 }
 
 function lastNumber(message: Buffer, field: number): number {

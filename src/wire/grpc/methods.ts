@@ -1,6 +1,5 @@
-import type { Operation } from '../access/operation.js'
-import type { CallRoute } from './route-resolver.js'
 import type {
+  GrpcMethod,
   ServerCall,
   StreamCall,
   StreamListener,
@@ -9,14 +8,9 @@ import type {
   UnaryMethod
 } from './service-api.js'
 
-export interface MethodOptions {
-  /** Skips the check that the call's context exists. */
-  readonly anyContext?: boolean
-  /** Which node of the cluster serves the method. Defaults to the node that received the call. */
-  readonly place?: CallRoute
-  /** The operation that the caller must be authorized for. */
-  readonly operation?: Operation
-}
+type MethodOptions = Pick<GrpcMethod, 'anyContext' | 'place' | 'operation'>
+
+type ListHandler = (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>
 
 /** Creates a unary method from a handler that returns the reply. If the handler throws, the call fails with that error. */
 export function unaryMethod(
@@ -37,30 +31,21 @@ export function unaryMethod(
 }
 
 /** Creates a server-streaming method from a handler that returns a finite list of messages, which are sent with backpressure. */
-export function listMethod(
-  path: string,
-  handler: (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>,
-  options: MethodOptions = {}
-): StreamMethod {
+export function listMethod(path: string, handler: ListHandler, options: MethodOptions = {}): StreamMethod {
   return { ...options, kind: 'serverStream', path, open: call => new ListResponder(call, handler) }
 }
 
 class ListResponder implements StreamListener {
   #messages: Iterator<Buffer> | undefined
-  readonly #call: StreamCall
-  readonly #handler: (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>
 
   constructor(
-    call: StreamCall,
-    handler: (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>
-  ) {
-    this.#call = call
-    this.#handler = handler
-  }
+    private readonly call: StreamCall,
+    private readonly handler: ListHandler
+  ) {}
 
   onMessage(request: Buffer): void {
-    const call = this.#call
-    Promise.resolve(this.#handler(request, call))
+    const { call } = this
+    Promise.resolve(this.handler(request, call))
       .then(messages => {
         if (call.cancelled) return
         this.#messages = messages[Symbol.iterator]()
@@ -81,9 +66,9 @@ class ListResponder implements StreamListener {
     for (;;) {
       const next = messages.next()
       if (next.done) break
-      if (!this.#call.write(next.value)) return
+      if (!this.call.write(next.value)) return
     }
     this.#messages = undefined
-    this.#call.end()
+    this.call.end()
   }
 }

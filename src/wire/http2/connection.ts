@@ -10,6 +10,7 @@ import {
   Flag,
   FrameType,
   INITIAL_WINDOW_BYTES,
+  protocolError,
   WINDOW_BYTES_MAX
 } from './protocol.js'
 import { SendScheduler } from './send-scheduler.js'
@@ -61,7 +62,7 @@ export class Http2Connection implements MemoryConsumer {
     this.#liveness = new Liveness(options, nowMs())
     options.memory.consumers.add(this)
     writeSettings(this.#output, limits)
-    this.#sendWindowUpdate(limits.connectionWindowBytes - INITIAL_WINDOW_BYTES)
+    this.#output.uint32Frame(FrameType.WINDOW_UPDATE, 0, limits.connectionWindowBytes - INITIAL_WINDOW_BYTES)
   }
 
   get isClosed(): boolean {
@@ -156,13 +157,10 @@ export class Http2Connection implements MemoryConsumer {
 
   #onFrame(frame: Frame): void {
     if (this.#streams.isInHeaders && frame.type !== FrameType.CONTINUATION)
-      throw new ConnectionError(
-        ErrorCode.PROTOCOL_ERROR,
-        'expected a CONTINUATION frame to complete the header block'
-      )
+      throw protocolError('expected a CONTINUATION frame to complete the header block')
     if (!this.#liveness.hasPreface) {
       if (frame.type !== FrameType.SETTINGS || frame.flags & Flag.ACK)
-        throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the first frame must be SETTINGS')
+        throw protocolError('the first frame must be SETTINGS')
       this.#liveness.hasPreface = true
     }
     const streams = this.#streams
@@ -179,10 +177,7 @@ export class Http2Connection implements MemoryConsumer {
     const { type, flags, streamId, from, to } = frame
     const isPriority = type === FrameType.PRIORITY
     if (type <= FrameType.GOAWAY && (isPriority === (streamId === 0) || type === FrameType.PUSH_PROMISE))
-      throw new ConnectionError(
-        ErrorCode.PROTOCOL_ERROR,
-        `a frame of type ${type} is not allowed on stream ${streamId}`
-      )
+      throw protocolError(`a frame of type ${type} is not allowed on stream ${streamId}`)
     if (isPriority && to - from !== 5) throw frameSizeError(frame)
     if (isPriority) checkPriority(frame, from, to)
     if (type === FrameType.SETTINGS) this.#onSettings(frame)
@@ -222,7 +217,7 @@ export class Http2Connection implements MemoryConsumer {
       return
     }
     this.scheduler.windowBytes += increment
-    if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the window increment is 0')
+    if (increment === 0) throw protocolError('the window increment is 0')
     if (this.scheduler.windowBytes > WINDOW_BYTES_MAX)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
     this.scheduler.run()
@@ -249,11 +244,6 @@ export class Http2Connection implements MemoryConsumer {
   #checkUnread(): void {
     const { unsentBytesMax, unsentControlBytesMax } = this.options.limits
     if (this.#output.unsentBytes > unsentBytesMax + unsentControlBytesMax) this.#close('unread')
-  }
-
-  #sendWindowUpdate(increment: number): void {
-    const at = this.#output.begin(4, FrameType.WINDOW_UPDATE, 0, 0)
-    this.#output.bytes.writeUInt32BE(increment, at)
   }
 
   /** Handles a connection error (RFC 9113 §5.4.1). */

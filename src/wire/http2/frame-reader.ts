@@ -1,4 +1,11 @@
-import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, PREFACE } from './protocol.js'
+import {
+  ConnectionError,
+  ErrorCode,
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  PREFACE,
+  protocolError
+} from './protocol.js'
 
 /** An HTTP/2 frame (RFC 9113 §4.1). Its payload is the range [`from`, `to`) of `bytes`. */
 export interface Frame {
@@ -119,10 +126,7 @@ export class FrameReader implements Frame {
   #takePreface(): boolean {
     while (this.#at < this.#chunk.length) {
       if (this.#chunk[this.#at] !== PREFACE[this.#partialBytes])
-        throw new ConnectionError(
-          ErrorCode.PROTOCOL_ERROR,
-          'invalid connection preface; this port only accepts HTTP/2'
-        )
+        throw protocolError('invalid connection preface; this port only accepts HTTP/2')
       this.#at++
       this.#partialBytes++
       if (this.#partialBytes < PREFACE.length) continue

@@ -79,7 +79,10 @@ export class FrameWriter {
     return at + FRAME_HEADER_BYTES
   }
 
-  /** Like `begin`, for DATA. Consecutive writes to one stream are merged into a single frame, which is cheaper for the client. */
+  /**
+   * Reserves `length` bytes of DATA on a stream, and returns the offset in `bytes` at which to write them. Consecutive writes to one stream
+   * are merged into a single frame, which is cheaper for the client.
+   */
   beginData(length: number, streamId: number): number {
     const frameAt = this.#dataAt
     const at = this.#length
@@ -96,6 +99,12 @@ export class FrameWriter {
     this.#dataAt = payloadAt - FRAME_HEADER_BYTES
     this.#dataStreamId = streamId
     return payloadAt
+  }
+
+  /** Writes a frame whose payload is one 32-bit integer: the increment of a WINDOW_UPDATE, or the error code of a RST_STREAM. */
+  uint32Frame(type: number, streamId: number, value: number): void {
+    const at = this.begin(4, type, 0, streamId)
+    this.bytes.writeUInt32BE(value, at)
   }
 
   flush(): void {

@@ -174,9 +174,7 @@ export class StreamManager implements StreamOwner {
   }
 
   reset(streamId: number, code: ErrorCode): undefined {
-    const { output } = this.scheduler
-    const at = output.begin(4, FrameType.RST_STREAM, 0, streamId)
-    output.bytes.writeUInt32BE(code, at)
+    this.scheduler.output.uint32Frame(FrameType.RST_STREAM, streamId, code)
   }
 
   abandoned(change: 1 | -1): void {
@@ -297,10 +295,7 @@ export class StreamManager implements StreamOwner {
 
   #sendWindowUpdate(streamId: number, window: ReceiveWindow, heldBytes: number): void {
     const bytes = window.replenish(heldBytes)
-    if (bytes === 0) return
-    const { output } = this.scheduler
-    const at = output.begin(4, FrameType.WINDOW_UPDATE, 0, streamId)
-    output.bytes.writeUInt32BE(bytes, at)
+    if (bytes !== 0) this.scheduler.output.uint32Frame(FrameType.WINDOW_UPDATE, streamId, bytes)
   }
 
   /** Sets `#from` and `#to` to the payload without its padding (RFC 9113 §6.1). */

@@ -1,13 +1,6 @@
-import { FieldReader } from '../scan/field-reader.js'
-import type { MetaDataText } from '../scan/meta-data-scan.js'
+import { readOccurrences, readStringField } from '../scan/field-reader.js'
 import { withEmbeddedMessage } from '../scan/splice.js'
-import {
-  type ContentFormat,
-  KEY_FIELD,
-  lengthDelimitedTag,
-  readStringField,
-  VALUE_FIELD
-} from './editable-message.js'
+import { type ContentFormat, KEY_FIELD, VALUE_FIELD } from './editable-message.js'
 
 /**
  * Returns the content format of an `Event` or `Snapshot` in dcb.proto. Name, version and payload have consecutive field numbers, starting
@@ -18,16 +11,11 @@ export function dcbContentFormat(nameField: number, metaDataField: number): Cont
   const dataField = nameField + 2
   return {
     metaDataField,
-    readPayload(message) {
-      const reader = new FieldReader(message)
-      let data: Buffer = Buffer.alloc(0)
-      while (reader.find(lengthDelimitedTag(dataField))) data = reader.view()
-      return {
-        type: readStringField(new FieldReader(message), nameField),
-        revision: readStringField(new FieldReader(message), versionField),
-        data
-      }
-    },
+    readPayload: message => ({
+      type: readStringField(message, nameField),
+      revision: readStringField(message, versionField),
+      data: readOccurrences(message, dataField).at(-1) ?? Buffer.alloc(0)
+    }),
     withPayload(message, { type, revision, data }) {
       const named = withEmbeddedMessage(message, nameField, Buffer.from(type))
       return withEmbeddedMessage(
@@ -36,17 +24,13 @@ export function dcbContentFormat(nameField: number, metaDataField: number): Cont
         data
       )
     },
-    readMetaData(message): MetaDataText {
-      const entries = new Map<string, string>()
-      for (const reader = new FieldReader(message); reader.find(lengthDelimitedTag(metaDataField)); ) {
-        const entry = reader.view()
-        entries.set(
-          readStringField(new FieldReader(entry), KEY_FIELD),
-          readStringField(new FieldReader(entry), VALUE_FIELD)
-        )
-      }
-      return entries
-    },
+    readMetaData: message =>
+      new Map(
+        readOccurrences(message, metaDataField).map(entry => [
+          readStringField(entry, KEY_FIELD),
+          readStringField(entry, VALUE_FIELD)
+        ])
+      ),
     encodeValue: value => Buffer.from(String(value))
   }
 }

@@ -1,8 +1,14 @@
 import type { CallRights } from '../access/call-rights.js'
 import { decodeMessage, encodeMessage } from '../codec.js'
 import type { ErrorCode } from '../error-codes.js'
+import { encodePair } from '../event-translation.js'
 import { MetaDataValue, SerializedObject } from '../generated/common.js'
-import { type FieldReader, readEmbeddedMessage, WireType } from '../scan/field-reader.js'
+import {
+  type FieldReader,
+  lengthDelimitedTag,
+  readEmbeddedMessage,
+  readStringField
+} from '../scan/field-reader.js'
 import { type MetaDataText, scanMetaData } from '../scan/meta-data-scan.js'
 import { replaceFields, withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
 import { ServerError } from '../server-error.js'
@@ -82,9 +88,10 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
 
   setMetaData(key: string, value: string | number | boolean | undefined): void {
     const { metaDataField: field, encodeValue } = this.kind.content
-    const added = value === undefined ? EMPTY : wrapMessage(field, encodeEntry(key, encodeValue(value)))
+    const added =
+      value === undefined ? EMPTY : wrapMessage(field, encodePair(Buffer.from(key), encodeValue(value)))
     const isReplaced = (tag: number, entry: FieldReader) =>
-      tag === lengthDelimitedTag(field) && readStringField(entry.message(), KEY_FIELD) === key
+      tag === lengthDelimitedTag(field) && readStringField(entry.view(), KEY_FIELD) === key
     this.#bytes = replaceFields(this.#bytes, isReplaced, added)
     this.#metaData = undefined
   }
@@ -114,27 +121,8 @@ export function serializedContentFormat(payloadField: number, metaDataField: num
   }
 }
 
-/** Returns the last value of a string field, or an empty string if the field is absent. */
-export function readStringField(reader: FieldReader, field: number): string {
-  let text = ''
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === lengthDelimitedTag(field)) text = reader.string()
-    else reader.skip(tag)
-  }
-  return text
-}
-
-/** Returns the tag of a length-delimited field. */
-export function lengthDelimitedTag(field: number): number {
-  return (field << 3) | WireType.lengthDelimited
-}
-
 function throwReadOnly(): never {
   throw new TypeError('metaData is read-only; use setMetaData(key, value) to change the message')
-}
-
-function encodeEntry(key: string, encoded: Buffer): Buffer {
-  return Buffer.concat([wrapMessage(KEY_FIELD, Buffer.from(key)), wrapMessage(VALUE_FIELD, encoded)])
 }
 
 function toMetaDataValue(value: unknown): MetaDataValue['data'] {

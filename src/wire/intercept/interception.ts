@@ -5,7 +5,7 @@ import { messageBytesMax } from '../grpc/settings.js'
 import { MalformedMessageError } from '../malformed-message-error.js'
 import { scanEnvelope } from '../scan/envelope-scan.js'
 import { scanEvent } from '../scan/event-scan.js'
-import { FieldReader, readEmbeddedMessage } from '../scan/field-reader.js'
+import { readEmbeddedMessage, readStringField } from '../scan/field-reader.js'
 import { scanCommand, scanQueryRequest } from '../scan/request-scan.js'
 import { withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
 import { ServerError } from '../server-error.js'
@@ -14,7 +14,6 @@ import {
   EditableMessage,
   type MessageKind,
   type MessageOrigin,
-  readStringField,
   serializedContentFormat
 } from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
@@ -183,8 +182,8 @@ function inSubscriptionRequest(intercept: Intercept): Intercept {
 function scanEventHead(event: Buffer): InterceptedEventHead {
   const { aggregateIdentifier, sequenceNumber, timestampMs } = scanEvent(event)
   return {
-    messageIdentifier: readStringField(new FieldReader(event), EVENT_FIELDS.messageIdentifier),
-    aggregateType: readStringField(new FieldReader(event), EVENT_FIELDS.aggregateType),
+    messageIdentifier: readStringField(event, EVENT_FIELDS.messageIdentifier),
+    aggregateType: readStringField(event, EVENT_FIELDS.aggregateType),
     aggregateIdentifier,
     sequenceNumber,
     timestampMs

@@ -114,10 +114,7 @@ const NO_TYPE: EventPayloadType = { type: '', revision: '' }
 export function scanEventPayloadType(event: Buffer): EventPayloadType {
   const reader = new FieldReader(event)
   let found = NO_TYPE
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === TAGS.payload) found = scanPayloadType(reader.message())
-    else reader.skip(tag)
-  }
+  while (reader.find(TAGS.payload)) found = scanPayloadType(reader.message())
   return found
 }
 
@@ -139,9 +136,6 @@ const FORCE_READ_FROM_LEADER = 56
 export function scanReadFromLeader(request: Buffer): boolean {
   const reader = new FieldReader(request)
   let isForced = false
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === FORCE_READ_FROM_LEADER) isForced = reader.bool()
-    else reader.skip(tag)
-  }
+  while (reader.find(FORCE_READ_FROM_LEADER)) isForced = reader.bool()
   return isForced
 }

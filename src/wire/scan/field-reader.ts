@@ -263,9 +263,26 @@ function clamp(value: number): number {
  * are concatenated, which merges them (protobuf encoding guide, "Last One Wins").
  */
 export function readEmbeddedMessage(bytes: Buffer, field: number): Buffer | undefined {
-  const tag = (field << 3) | WireType.lengthDelimited
-  const reader = new FieldReader(bytes)
-  const occurrences: Buffer[] = []
-  while (reader.find(tag)) occurrences.push(reader.view())
+  const occurrences = readOccurrences(bytes, field)
   return occurrences.length > 1 ? Buffer.concat(occurrences) : occurrences[0]
+}
+
+/** Returns every value of a length-delimited field, as views of `message`. */
+export function readOccurrences(message: Buffer, field: number): Buffer[] {
+  const reader = new FieldReader(message)
+  const occurrences: Buffer[] = []
+  while (reader.find(lengthDelimitedTag(field))) occurrences.push(reader.view())
+  return occurrences
+}
+
+/** Returns the last value of a string field, or an empty string if the field is absent. */
+export function readStringField(message: Buffer, field: number): string {
+  const reader = new FieldReader(message)
+  let text = ''
+  while (reader.find(lengthDelimitedTag(field))) text = reader.string()
+  return text
+}
+
+export function lengthDelimitedTag(field: number): number {
+  return (field << 3) | WireType.lengthDelimited
 }

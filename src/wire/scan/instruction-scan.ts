@@ -1,4 +1,5 @@
 import type { FieldReader } from './field-reader.js'
+import { VALUE_TAGS } from './meta-data-scan.js'
 import { checkEmbedded, SERIALIZED_OBJECT_SHAPE } from './shape.js'
 
 /** Values of `ProcessingKey` (common.proto). */
@@ -13,8 +14,6 @@ export const PROCESSING_KEYS = {
 
 /** Tags of `ProcessingInstruction` (common.proto). */
 const TAGS = { key: 8, value: 18 }
-/** Tags of `MetaDataValue` (common.proto). Its five fields form a `oneof`, so the last one wins. */
-const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 
 /** One processing instruction. At most one of the three values is defined, depending on the type that was sent. */
 export interface ProcessingInstructionHead {

@@ -3,8 +3,8 @@ import { formatJavaDouble } from './java-double.js'
 
 /** Tags of a map entry (protobuf encoding guide, "Maps"). */
 const ENTRY_TAGS = { key: 10, value: 18 }
-/** Tags of `MetaDataValue` (common.proto). */
-const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
+/** Tags of `MetaDataValue` (common.proto). Its five fields form a `oneof`, so the last one wins. */
+export const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 
 /** Metadata with its values converted to strings, for comparison with client tags. A binary value is undefined. */
 export type MetaDataText = ReadonlyMap<string, string | undefined>
@@ -15,11 +15,7 @@ const NO_META_DATA: MetaDataText = new Map()
 export function scanMetaData(message: Buffer, metaDataTag: number): MetaDataText {
   const reader = new FieldReader(message)
   let found: Map<string, string | undefined> | undefined
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag !== metaDataTag) {
-      reader.skip(tag)
-      continue
-    }
+  while (reader.find(metaDataTag)) {
     found ??= new Map()
     addEntry(reader.message(), found)
   }

@@ -2,13 +2,13 @@ import { FieldReader } from './field-reader.js'
 
 /** Tags that `CommandResponse` (command.proto) and `QueryResponse` (query.proto) have in common. */
 const TAGS = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
-/** Tags of `SubscriptionQueryResponse` (query.proto). */
-const SUBSCRIPTION_TAGS = {
-  subscriptionIdentifier: 18,
-  initialResult: 26,
-  update: 34,
-  complete: 42,
-  completeExceptionally: 50
+/** Tags of `SubscriptionQueryResponse` (query.proto): its identifier, and the members of its `oneof`. */
+const SUBSCRIPTION_IDENTIFIER_TAG = 18
+const KINDS_BY_TAG: Readonly<Record<number, SubscriptionQueryResponseKind>> = {
+  26: 'initialResult',
+  34: 'update',
+  42: 'complete',
+  50: 'completeExceptionally'
 }
 
 export interface ResponseHead {
@@ -56,27 +56,12 @@ export function scanSubscriptionQueryResponse(response: Buffer): SubscriptionQue
   let subscriptionIdentifier = ''
   let kind: SubscriptionQueryResponseKind | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === SUBSCRIPTION_TAGS.subscriptionIdentifier) {
+    if (tag === SUBSCRIPTION_IDENTIFIER_TAG) {
       subscriptionIdentifier = reader.string()
       continue
     }
-    kind = kindOf(tag) ?? kind
+    kind = KINDS_BY_TAG[tag] ?? kind
     reader.skip(tag)
   }
   return { subscriptionIdentifier, kind }
-}
-
-function kindOf(tag: number): SubscriptionQueryResponseKind | undefined {
-  switch (tag) {
-    case SUBSCRIPTION_TAGS.initialResult:
-      return 'initialResult'
-    case SUBSCRIPTION_TAGS.update:
-      return 'update'
-    case SUBSCRIPTION_TAGS.complete:
-      return 'complete'
-    case SUBSCRIPTION_TAGS.completeExceptionally:
-      return 'completeExceptionally'
-    default:
-      return undefined
-  }
 }

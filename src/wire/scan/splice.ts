@@ -1,6 +1,7 @@
 import { FieldReader, WireType } from './field-reader.js'
 import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
-import { varintSize, writeVarint } from './varint.js'
+import { VALUE_TAGS } from './meta-data-scan.js'
+import { varintSize, writeBigVarint, writeVarint } from './varint.js'
 
 /** Tags of `EventWithToken` (event.proto). */
 const TOKEN_TAG = 8
@@ -129,22 +130,16 @@ export function replaceFields(
 }
 
 function numberInstruction(key: number, value: number): Buffer {
-  const zigzag = BigInt.asUintN(64, (BigInt(value) << 1n) ^ (BigInt(value) >> 63n))
-  return instruction(key, Buffer.of(16, ...varintBytes(zigzag)))
+  const zigzag = (BigInt(value) << 1n) ^ (BigInt(value) >> 63n)
+  const field = Buffer.allocUnsafe(NUMBER_FIELD_BYTES_MAX)
+  field[0] = VALUE_TAGS.number
+  return instruction(key, field.subarray(0, writeBigVarint(field, zigzag, 1)))
 }
 
 function booleanInstruction(key: number, value: boolean): Buffer {
-  return instruction(key, Buffer.of(24, value ? 1 : 0))
+  return instruction(key, Buffer.of(VALUE_TAGS.boolean, value ? 1 : 0))
 }
 
 function instruction(key: number, value: Buffer): Buffer {
   return Buffer.concat([Buffer.of(INSTRUCTION_TAG, 4 + value.length, 8, key, 18, value.length), value])
-}
-
-function varintBytes(value: bigint): number[] {
-  const bytes: number[] = []
-  let rest = value
-  for (; rest > 0x7fn; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80)
-  bytes.push(Number(rest))
-  return bytes
 }

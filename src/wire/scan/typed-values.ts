@@ -1,5 +1,6 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { FieldReader, readEmbeddedMessage, WireType } from './field-reader.js'
+import { FieldReader, lengthDelimitedTag, readEmbeddedMessage, readOccurrences } from './field-reader.js'
+import { VALUE_TAGS } from './meta-data-scan.js'
 
 /**
  * The value of a `MetaDataValue` or a `QueryValue`, which have the same fields. Integers are `bigint` and doubles are `number`; the
@@ -7,7 +8,6 @@ import { FieldReader, readEmbeddedMessage, WireType } from './field-reader.js'
  */
 export type TypedValue = string | bigint | number | boolean | null
 
-const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 const ENTRY = { key: 1, value: 2 }
 /** Field number of `SerializedObject.data` (common.proto). */
 const DATA = 3
@@ -15,13 +15,13 @@ const EMPTY = Buffer.alloc(0)
 
 /** Reads a repeated field of typed values. Binary values are decoded as UTF-8. */
 export function readTypedList(message: Buffer, field: number): TypedValue[] {
-  return occurrences(message, field).map(readValue)
+  return readOccurrences(message, field).map(readValue)
 }
 
 /** Reads a map field from strings to typed values. Binary values are decoded as UTF-8. */
 export function readTypedMap(message: Buffer, field: number): Map<string, TypedValue> {
   return new Map(
-    occurrences(message, field).map(entry => [
+    readOccurrences(message, field).map(entry => [
       readEmbeddedMessage(entry, ENTRY.key)?.toString() ?? '',
       readValue(readEmbeddedMessage(entry, ENTRY.value) ?? EMPTY)
     ])
@@ -39,25 +39,11 @@ export function encodeTypedList(field: number, values: Iterable<TypedValue>): Ui
 export function encodeTypedMap(field: number, entries: Iterable<readonly [string, TypedValue]>): Uint8Array {
   const writer = new BinaryWriter()
   for (const [key, value] of entries) {
-    writer.uint32(tagOf(field)).fork().uint32(tagOf(ENTRY.key)).string(key)
+    writer.uint32(lengthDelimitedTag(field)).fork().uint32(lengthDelimitedTag(ENTRY.key)).string(key)
     writeValue(writer, ENTRY.value, value)
     writer.join()
   }
   return writer.finish()
-}
-
-function tagOf(field: number): number {
-  return (field << 3) | WireType.lengthDelimited
-}
-
-function occurrences(message: Buffer, field: number): Buffer[] {
-  const reader = new FieldReader(message)
-  const found: Buffer[] = []
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === tagOf(field)) found.push(message.subarray(reader.bytes(), reader.position))
-    else reader.skip(tag)
-  }
-  return found
 }
 
 function readValue(bytes: Buffer): TypedValue {
@@ -68,15 +54,14 @@ function readValue(bytes: Buffer): TypedValue {
     else if (tag === VALUE_TAGS.number) value = BigInt(reader.sint64Text())
     else if (tag === VALUE_TAGS.boolean) value = reader.bool()
     else if (tag === VALUE_TAGS.double) value = reader.double()
-    else if (tag === VALUE_TAGS.bytes)
-      value = readEmbeddedMessage(bytes.subarray(reader.bytes(), reader.position), DATA)?.toString() ?? ''
+    else if (tag === VALUE_TAGS.bytes) value = readEmbeddedMessage(reader.view(), DATA)?.toString() ?? ''
     else reader.skip(tag)
   }
   return value
 }
 
 function writeValue(writer: BinaryWriter, field: number, value: TypedValue): void {
-  writer.uint32(tagOf(field)).fork()
+  writer.uint32(lengthDelimitedTag(field)).fork()
   if (typeof value === 'string') writer.uint32(VALUE_TAGS.text).string(value)
   else if (typeof value === 'bigint') writer.uint32(VALUE_TAGS.number).sint64(value)
   else if (typeof value === 'boolean') writer.uint32(VALUE_TAGS.boolean).bool(value)

@@ -8,7 +8,7 @@ export function varintSize(value: number): number {
 
 /** Writes a safe integer as an int64 varint and returns the offset after it. */
 export function writeVarint(target: Buffer, value: number, offset: number): number {
-  return value < 0 ? writeNegative(target, value, offset) : writePositive(target, value, offset)
+  return value < 0 ? writeBigVarint(target, BigInt(value), offset) : writePositive(target, value, offset)
 }
 
 function writePositive(target: Buffer, value: number, offset: number): number {
@@ -26,8 +26,9 @@ function writePositive(target: Buffer, value: number, offset: number): number {
   return at
 }
 
-function writeNegative(target: Buffer, value: number, offset: number): number {
-  let rest = BigInt.asUintN(64, BigInt(value))
+/** Writes the low 64 bits of `value` as a varint and returns the offset after it. */
+export function writeBigVarint(target: Buffer, value: bigint, offset: number): number {
+  let rest = BigInt.asUintN(64, value)
   let at = offset
   for (; rest > 0x7fn; rest >>= 7n) target[at++] = Number(rest & 0x7fn) | 0x80
   target[at++] = Number(rest)
