@@ -17,12 +17,13 @@ export class AccountIndex {
   readonly #byToken = new Map<string, Caller>()
 
   constructor(readonly state: AccessState) {
-    for (const { name, tokenHash, grants } of state.applications)
-      this.#add({ id: applicationId(name), name, grants }, tokenHash)
-    for (const user of state.users) {
-      const { name, password, grants } = user
-      this.#byId.set(userId(name), { id: userId(name), name, shown: password, grants })
+    for (const { name, tokenHash, grants } of state.applications) {
+      const caller = { id: applicationId(name), name, grants, shown: tokenHash }
+      this.#byHash.set(tokenHash, caller)
+      this.#byId.set(caller.id, caller)
     }
+    for (const { name, password, grants } of state.users)
+      this.#byId.set(userId(name), { id: userId(name), name, shown: password, grants })
   }
 
   /** Returns the application that has this token, if any. */
@@ -49,12 +50,6 @@ export class AccountIndex {
   grantsOf({ id, shown }: Identity): Grants | undefined {
     const known = this.#byId.get(id)
     return shown === undefined || shown === known?.shown ? known?.grants : undefined
-  }
-
-  #add(caller: Caller, tokenHash: string): void {
-    const known = { ...caller, shown: tokenHash }
-    this.#byHash.set(tokenHash, known)
-    this.#byId.set(caller.id, known)
   }
 }
 

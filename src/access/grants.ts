@@ -22,7 +22,9 @@ export function parseGrants(texts: readonly string[]): Grants {
     const known = byContext.get(context) ?? new Set<Role>()
     byContext.set(context, known.add(parseRole(name)))
   }
-  return toGrants(byContext)
+  return [...byContext]
+    .map(([context, roles]) => ({ context, roles: [...roles].sort() }))
+    .sort((a, b) => (a.context < b.context ? -1 : 1))
 }
 
 /** Merges entries for the same context; an empty context means all contexts. Throws AXONIQ-2510 for an unknown role. */
@@ -64,10 +66,4 @@ function parseRole(name: string): Role {
 function splitAtFirst(text: string, separator: string): string[] {
   const at = text.indexOf(separator)
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)]
-}
-
-function toGrants(byContext: ReadonlyMap<string, ReadonlySet<Role>>): Grants {
-  return [...byContext]
-    .map(([context, given]) => ({ context, roles: [...given].sort() }))
-    .sort((a, b) => (a.context < b.context ? -1 : 1))
 }

@@ -4,8 +4,7 @@ export {
   type SaveUserRequest
 } from './access-administration.js'
 export { type AccessChange, applyAccessChange, withoutContext } from './access-change.js'
-export type { RefusalReason } from './access-control.js'
-export { AccessControl, type AccessControlOptions } from './access-control.js'
+export { AccessControl, type AccessControlOptions, type RefusalReason } from './access-control.js'
 export {
   type AccessState,
   type ApplicationRecord,

@@ -28,25 +28,20 @@ export class LoginBackoff {
     return this.#failures.size
   }
 
-  /** Returns the time until all of these keys may try again, or 0 if they may try now. */
-  waitMs(...keys: readonly string[]): number {
-    const nowMs = this.clock.monotonicMs()
-    return Math.max(0, ...keys.map(key => this.#untilMs(key) - nowMs))
+  /** Returns the time until the key may try again, or 0 if it may try now. */
+  waitMs(key: string): number {
+    const failures = this.#failures.peek(key)
+    if (failures === undefined) return 0
+    return Math.max(0, failures.lastMs + backoffMs(failures.count) - this.clock.monotonicMs())
   }
 
-  failed(...keys: readonly string[]): void {
-    const nowMs = this.clock.monotonicMs()
-    for (const key of keys)
-      this.#failures.set(key, { count: (this.#failures.peek(key)?.count ?? 0) + 1, lastMs: nowMs })
+  failed(key: string): void {
+    const count = (this.#failures.peek(key)?.count ?? 0) + 1
+    this.#failures.set(key, { count, lastMs: this.clock.monotonicMs() })
   }
 
-  succeeded(...keys: readonly string[]): void {
-    for (const key of keys) this.#failures.delete(key)
-  }
-
-  #untilMs(key: string): number {
-    const found = this.#failures.peek(key)
-    return found === undefined ? 0 : found.lastMs + backoffMs(found.count)
+  succeeded(key: string): void {
+    this.#failures.delete(key)
   }
 }
 

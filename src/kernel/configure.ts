@@ -5,15 +5,12 @@ import {
   requireValid
 } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
+import type { ConfigurationInputs } from './config/sources/gather.js'
 import { KernelError } from './kernel-error.js'
 import type { PropertyDeclaration } from './plugin.js'
 
 /** The arguments, environment variables and working directory of the process. */
-export interface ProcessInputs {
-  readonly argv: readonly string[]
-  readonly env: NodeJS.ProcessEnv
-  readonly cwd: string
-}
+export type ProcessInputs = Omit<ConfigurationInputs, 'file'>
 
 /**
  * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may

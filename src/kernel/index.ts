@@ -22,28 +22,25 @@ export { sleep, yieldToEventLoop } from './async/sleep.js'
 export { Throttle } from './async/throttle.js'
 export { TIMED_OUT, withTimeout } from './async/timeout.js'
 export { Clock, systemClock, type Timer } from './clock.js'
-export { ConfigurationError } from './config/configuration-error.js'
 export { defaultBoolean, defaultNumber } from './config/defaults.js'
 export { ConfigurationReport, type EffectiveProperty, MASK } from './config/effective.js'
 export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/formats.js'
-export { type NodeIdentity, nodeIdentity } from './config/node-identity.js'
-export type { PropertyType } from './config/property.js'
+export { nodeIdentity } from './config/node-identity.js'
 export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
-export { type Exposure, findExposures } from './config/security/exposures.js'
+export { findExposures } from './config/security/exposures.js'
 export { httpClientAuth, type TlsPort, tlsEnabledBy } from './config/security/tls-settings.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'
 export { formatList } from './format-list.js'
-export type { Kernel, KernelOptions, ServiceInstance } from './kernel.js'
-export { KernelError, type KernelErrorValues, reasonOf } from './kernel-error.js'
-export { KERNEL_ERRORS, type KernelErrorCode, type KernelErrorDescription } from './kernel-error-table.js'
-export { DashboardAddress, KernelInfo, type KernelPhase, type PluginInfo } from './kernel-info.js'
+export type { Kernel, KernelOptions } from './kernel.js'
+export { reasonOf } from './kernel-error.js'
+export { KERNEL_ERRORS } from './kernel-error-table.js'
+export { DashboardAddress, KernelInfo, type KernelPhase } from './kernel-info.js'
 export type { CommandFile } from './loader/plugin-commands.js'
 export { Logger, type LogMethod, silentLogger } from './logger.js'
-export type { LogStream } from './logging/index.js'
-export { LEVELS, type Level, type LoggerLevel, parseLevel } from './logging/level-table.js'
+export { LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.js'
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
@@ -59,15 +56,12 @@ export {
   type CheckContext,
   definePlugin,
   type Findings,
-  type OwnedProperties,
   type Plugin,
   type PluginContext,
-  type PropertyDeclaration,
-  type RegisterContext,
   type ServiceRegistry,
   type Services
 } from './plugin.js'
-export { type Product, readProduct } from './product.js'
+export { readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
 export { Settings } from './settings.js'
-export { serviceName, type Token, token, tokenName } from './token.js'
+export { token } from './token.js'

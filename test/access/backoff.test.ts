@@ -9,7 +9,7 @@ t.test('doubles the delay with each further failure', async t => {
   for (let i = 0; i < 5; i++) attempts.failed('from a')
   t.equal(attempts.waitMs('from a'), 0, 'the first five failures incur no delay')
   attempts.failed('from a')
-  t.equal(attempts.waitMs('from a', 'user x'), 1000)
+  t.equal(attempts.waitMs('from a'), 1000)
   t.equal(attempts.waitMs('from b'), 0, 'other callers are not delayed')
   clock.advance(1000)
   t.equal(attempts.waitMs('from a'), 0)

@@ -15,7 +15,7 @@ import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 import { findUnknownKeys } from './unknown-keys.js'
 
 export interface LoadOptions extends ConfigurationInputs {
-  /** Properties that third-party plugins declare. */
+  /** Properties that third-party plugins declare. Their names must be unique, which `collectDeclarations` checks. */
   readonly declarations?: readonly PropertyDeclaration[]
 }
 
@@ -137,15 +137,7 @@ function builtInIndex(): PropertyIndex {
 
 function indexWith(declarations: readonly PropertyDeclaration[]): PropertyIndex {
   if (declarations.length === 0) return builtInIndex()
-  const names = new PropertyIndex(declarations.map(fromDeclaration))
-  const problems = declarations
-    .filter(
-      ({ name }, i) =>
-        builtInIndex().has(name) || declarations.some((other, j) => j < i && other.name === name)
-    )
-    .map(({ name }) => `The property ${name} is declared twice; plugins must use unique property names.`)
-  if (problems.length > 0) throw new ConfigurationError(problems)
-  return new PropertyIndex([...PROPERTY_TABLE, ...names.properties])
+  return new PropertyIndex([...PROPERTY_TABLE, ...declarations.map(fromDeclaration)])
 }
 
 function fromDeclaration({ name, type, default: value, doc, sensitive }: PropertyDeclaration): Property {

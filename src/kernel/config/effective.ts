@@ -25,10 +25,8 @@ export function effectiveProperties(
   set: ReadonlyMap<string, ResolvedProperty>
 ): EffectiveProperty[] {
   const result: EffectiveProperty[] = []
-  for (const { match, value, where, secret } of set.values()) {
-    const text = [value].flat().join(',')
+  for (const { match, text, where, secret } of set.values())
     result.push({ name: match.name, value: secret ? MASK : withoutPassword(text), source: where })
-  }
   const names = new Set(result.map(({ name }) => name))
   for (const property of properties) {
     if (mapPrefix(property.name) === undefined && !names.has(property.name)) {

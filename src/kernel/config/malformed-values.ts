@@ -1,6 +1,6 @@
 import { ADDRESS_FORMS, parseAddress } from '../address.js'
 import type { PropertyIndex } from './property-index.js'
-import type { ResolvedProperty } from './resolved-values.js'
+import { describeValue, type ResolvedProperty } from './resolved-values.js'
 
 /** Free text, which may legitimately mention a property. */
 const DESCRIPTION = 'info.app.description'
@@ -14,14 +14,13 @@ export function* findMalformedValues(
   set: Iterable<ResolvedProperty>,
   index: PropertyIndex
 ): Generator<string> {
-  for (const { match, value, where, secret } of set) {
-    const text = [value].flat().join(',')
+  for (const property of set) {
+    const { match, text, where } = property
     const embedded = match.name === DESCRIPTION ? undefined : propertyIn(text, index)
     if (embedded !== undefined) {
       yield `The value of ${match.name} (${where}) contains the property ${embedded}. Put each property on its own line.`
     } else if (match.name === FIRST_NODE && text !== '' && parseAddress(text) === undefined) {
-      const shown = secret ? 'a hidden value' : JSON.stringify(text)
-      yield `${match.name} is ${shown} (${where}); expected ${ADDRESS_FORMS}.`
+      yield `${describeValue(property)}; expected ${ADDRESS_FORMS}.`
     }
   }
 }
@@ -47,12 +46,10 @@ const DRIVE_WITHOUT_SEPARATOR = /^[A-Za-z]:[^\\/]/
  * `d`, so `C:\new` and `C:\data` end up as the wrong directories.
  */
 export function* findMangledPaths(set: Iterable<ResolvedProperty>): Generator<string> {
-  for (const { match, value, where, secret } of set) {
-    const { type, noEffect } = match.property
+  for (const property of set) {
+    const { type, noEffect } = property.match.property
     if (type !== 'path' || noEffect !== undefined) continue
-    const text = [value].flat().join(',')
-    if (!CONTROL_CHARACTER.test(text) && !DRIVE_WITHOUT_SEPARATOR.test(text)) continue
-    const shown = secret ? 'a hidden value' : JSON.stringify(text)
-    yield `${match.name} is ${shown} (${where}), which is probably not the intended path. Use / instead of \\ in paths.`
+    if (CONTROL_CHARACTER.test(property.text) || DRIVE_WITHOUT_SEPARATOR.test(property.text))
+      yield `${describeValue(property)}, which is probably not the intended path. Use / instead of \\ in paths.`
   }
 }

@@ -30,7 +30,7 @@ export function expandPlaceholders(
   resolver: PlaceholderResolver,
   chain: readonly string[] = []
 ): ExpansionResult {
-  return new Expander(resolver, chain).expand(value, 0)
+  return new Expander(resolver, chain).expand(value)
 }
 
 class Expander {
@@ -42,8 +42,8 @@ class Expander {
     private readonly chain: readonly string[]
   ) {}
 
-  expand(value: string, depth: number): ExpansionResult {
-    const text = this.#replaceAll(value, depth)
+  expand(value: string): ExpansionResult {
+    const text = this.#replaceAll(value, 0)
     return { text, secret: this.#secret, unresolved: this.#unresolved }
   }
 

@@ -44,11 +44,6 @@ export class PropertyIndex {
     return this.#byName.get(name)
   }
 
-  /** Returns whether this name is already in use, in any spelling. */
-  has(name: string): boolean {
-    return this.#plain.has(normalizeKey(name))
-  }
-
   find(key: string): PropertyMatch | undefined {
     const plain = this.#plain.get(normalizeKey(key))
     if (plain !== undefined) return plainMatch(plain)
@@ -124,9 +119,7 @@ export class PropertyIndex {
 }
 
 function append<T>(map: Map<string, T[]>, key: string, value: T): void {
-  const present = map.get(key)
-  if (present === undefined) map.set(key, [value])
-  else present.push(value)
+  map.set(key, [...(map.get(key) ?? []), value])
 }
 
 function plainMatch({ property, viaAlias }: Plain, index?: number): PropertyMatch {

@@ -9,10 +9,12 @@ import {
 import type { PropertyIndex } from './property-index.js'
 import type { ConfigurationSource, MatchedEntry, RawEntry } from './sources/source.js'
 
-/** An explicitly set property, with its placeholders expanded. */
-export interface ResolvedProperty extends MatchedEntry {
-  /** Whether the value is secret, or includes a secret through a placeholder. */
-  readonly secret: boolean
+/** An explicitly set property, with its placeholders expanded. In `text`, list items are joined with commas. */
+export interface ResolvedProperty extends MatchedEntry, PlaceholderValue {}
+
+/** Returns `name is "value" (source)`, the start of a message about a property. A secret value is hidden. */
+export function describeValue({ match, text, where, secret }: ResolvedProperty): string {
+  return `${match.name} is ${secret ? 'a hidden value' : JSON.stringify(text)} (${where})`
 }
 
 export interface ResolvedValues {
@@ -93,8 +95,8 @@ class Resolution implements PlaceholderResolver {
     const set = new Map<string, ResolvedProperty>()
     for (const [id, entry] of this.merged) {
       try {
-        const { value, secret } = this.#expand(id, entry, [])
-        if (countsAsSet(entry, value)) set.set(id, { ...entry, value, secret })
+        const expanded = this.#expand(id, entry, [])
+        if (countsAsSet(entry, expanded.value)) set.set(id, { ...entry, ...expanded })
       } catch (error) {
         if (!(error instanceof PlaceholderError)) throw error
         this.#problems.push(`${entry.match.name} (${entry.where}): ${error.message}.`)

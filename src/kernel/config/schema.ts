@@ -1,7 +1,7 @@
 import convict from 'convict'
 import { type PropertyValue, valueFormat } from './formats.js'
 import { mapPrefix, type Property } from './property.js'
-import type { ResolvedProperty } from './resolved-values.js'
+import { describeValue, type ResolvedProperty } from './resolved-values.js'
 
 export interface ValidationResult {
   /** The values of all properties and map entries, by canonical name. Null if a property is unset and has no default. */
@@ -28,15 +28,9 @@ export function validate(properties: readonly Property[], set: Iterable<Resolved
   } catch (error) {
     return { values: new Map(), problems: explain(entries, error) }
   }
-  const values = new Map<string, PropertyValue | null>()
-  for (const property of properties) values.set(property.name, null)
-  const result = config.getProperties() as Record<string, PropertyValue | null>
-  for (const property of properties) {
-    if (mapPrefix(property.name) === undefined)
-      values.set(property.name, result[schemaKey(property.name)] ?? null)
-  }
-  for (const { match } of entries) values.set(match.name, result[schemaKey(match.name)] ?? null)
-  return { values, problems: [] }
+  const parsed = config.getProperties() as Record<string, PropertyValue | null>
+  const names = [...properties, ...entries.map(({ match }) => match)].map(({ name }) => name)
+  return { values: new Map(names.map(name => [name, parsed[schemaKey(name)] ?? null])), problems: [] }
 }
 
 function schemaKey(name: string): string {
@@ -79,13 +73,10 @@ function textOrItems({ type }: Property, value: string | readonly string[]): str
 /** Describes the values that convict rejected. Unlike convict's own messages, these include the source and hide secrets. */
 function explain(entries: readonly ResolvedProperty[], error: unknown): string[] {
   const problems: string[] = []
-  for (const { match, value, where, secret } of entries) {
-    const format = valueFormat(match.property)
-    const text = [value].flat().join(',')
-    const parsed = format.parse(text)
-    if (parsed !== undefined && format.accepts(parsed)) continue
-    const shown = secret ? 'a hidden value' : JSON.stringify(text)
-    problems.push(`${match.name} is ${shown} (${where}); expected ${format.expected}.`)
+  for (const entry of entries) {
+    const format = valueFormat(entry.match.property)
+    if (!format.accepts(format.parse(entry.text)))
+      problems.push(`${describeValue(entry)}; expected ${format.expected}.`)
   }
   if (problems.length === 0) throw error
   return problems

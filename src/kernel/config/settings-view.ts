@@ -13,8 +13,6 @@ export interface SettingsContents {
   readonly cwd: string
 }
 
-const NO_ENTRIES: ReadonlyMap<string, string> = new Map()
-
 /** Implements `Settings` on top of the validated values. */
 export class SettingsView implements Settings {
   readonly #maps = new Map<string, Map<string, string>>()
@@ -25,7 +23,12 @@ export class SettingsView implements Settings {
       if (prefix !== undefined) this.#maps.set(prefix, new Map())
     }
     for (const { match, value } of contents.set.values()) {
-      if (match.mapKey !== undefined) this.#addToMap(match.name, match.property, match.mapKey, value)
+      const { name, property, mapKey } = match
+      if (mapKey === undefined) continue
+      const text = String(contents.values.get(name) ?? value)
+      this.#maps
+        .get(mapPrefix(property.name)!)!
+        .set(mapKey, property.type === 'path' ? this.#absolute(text) : text)
     }
   }
 
@@ -56,7 +59,7 @@ export class SettingsView implements Settings {
   map(prefix: string): ReadonlyMap<string, string> {
     const map = this.#maps.get(prefix)
     if (map === undefined) throw new Error(`unknown map property ${prefix}`)
-    return map.size === 0 ? NO_ENTRIES : map
+    return map
   }
 
   paths(): readonly string[] {
@@ -87,17 +90,6 @@ export class SettingsView implements Settings {
     const property = this.contents.index.get(name)
     if (property === undefined) throw new Error(`unknown property ${name}`)
     return property
-  }
-
-  #addToMap(
-    name: string,
-    { name: declared, type }: Property,
-    key: string,
-    value: string | readonly string[]
-  ): void {
-    const parsed = this.contents.values.get(name) ?? value
-    const text = [parsed].flat().map(String).join(',')
-    this.#maps.get(mapPrefix(declared)!)!.set(key, type === 'path' ? this.#absolute(text) : text)
   }
 
   #absolute(path: string): string {

@@ -1,7 +1,7 @@
 import type { Container } from '../container.js'
 import { KernelError, reasonOf } from '../kernel-error.js'
 import type { Logger } from '../logger.js'
-import type { Plugin, ServiceRegistry, Services } from '../plugin.js'
+import type { Plugin, ServiceRegistry } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { serviceName, type Token } from '../token.js'
 
@@ -21,7 +21,7 @@ export function registerPlugins(plugins: readonly Plugin[], registration: Regist
 
 function registerPlugin(plugin: Plugin, registration: RegistrationOptions): void {
   if (plugin.register === undefined) return
-  const services = new PluginRegistry(plugin, registration)
+  const services = pluginRegistry(plugin, registration)
   const { settings } = registration
   try {
     plugin.register({ services, settings, log: registration.loggerFor(plugin) })
@@ -42,38 +42,24 @@ function checkProvidedServices(plugin: Plugin, { container, providers }: Registr
   }
 }
 
-/** A view of the registry that restricts one plugin to the tokens in its manifest. */
-class PluginRegistry implements ServiceRegistry {
-  constructor(
-    private readonly plugin: Plugin,
-    private readonly registration: RegistrationOptions
-  ) {}
-
-  bind<T>(token: Token<T>, factory: (services: Services) => T): void {
-    this.#check(token, 'provides')
-    checkFactory(token, factory)
-    const { container, providers } = this.registration
-    if (providers.get(token) === this.plugin) container.bind(token, factory)
+/** Returns a view of the registry that restricts one plugin to the tokens in its manifest. */
+function pluginRegistry(plugin: Plugin, { container, providers }: RegistrationOptions): ServiceRegistry {
+  const check = (token: Token<unknown>, factory: unknown, list: 'provides' | 'extends') => {
+    const service = serviceName(token)
+    if (!plugin[list]?.includes(token))
+      throw new KernelError('KERNEL_SERVICE_UNPROMISED', { plugin: plugin.name, service, list })
+    // Checked now, or the error would be attributed to the first plugin that uses the service.
+    if (typeof factory !== 'function')
+      throw new TypeError(`expected a factory function for ${service}, such as () => ({ ... })`)
   }
-
-  add<T>(token: Token<T>, factory: (services: Services) => T): void {
-    this.#check(token, 'extends')
-    checkFactory(token, factory)
-    this.registration.container.add(token, factory)
+  return {
+    bind(token, factory) {
+      check(token, factory, 'provides')
+      if (providers.get(token) === plugin) container.bind(token, factory)
+    },
+    add(token, factory) {
+      check(token, factory, 'extends')
+      container.add(token, factory)
+    }
   }
-
-  #check(token: Token<unknown>, list: 'provides' | 'extends'): void {
-    if (this.plugin[list]?.includes(token)) return
-    throw new KernelError('KERNEL_SERVICE_UNPROMISED', {
-      plugin: this.plugin.name,
-      service: serviceName(token),
-      list
-    })
-  }
-}
-
-/** Validates the factory early. Otherwise the error would be attributed to the first plugin that uses the service. */
-function checkFactory(token: Token<unknown>, factory: unknown): void {
-  if (typeof factory !== 'function')
-    throw new TypeError(`expected a factory function for ${serviceName(token)}, such as () => ({ ... })`)
 }

@@ -4,26 +4,19 @@ import type { LocatedPlugin } from './locate-plugin.js'
 
 /** Imports a plugin's entry file and returns its default export, or `module.exports` for a CommonJS file. */
 export async function importPlugin(located: LocatedPlugin): Promise<unknown> {
-  const namespace = await importFile(located)
-  const exported = withoutInterop(namespace.default)
+  const exported = withoutInterop(await importFile(located))
   if (exported === undefined || isEmptyObject(exported)) {
     throw new KernelError('KERNEL_PLUGIN_EXPORT', { plugin: located.specifier, file: located.file })
   }
   return exported
 }
 
-async function importFile({
-  specifier: plugin,
-  file
-}: LocatedPlugin): Promise<{ readonly default?: unknown }> {
+async function importFile({ specifier: plugin, file }: LocatedPlugin): Promise<unknown> {
   try {
-    return (await import(pathToFileURL(file).href)) as { readonly default?: unknown }
+    return (await import(pathToFileURL(file).href)).default
   } catch (error) {
-    const reason = reasonOf(error)
-    const options = { cause: error }
-    if (error instanceof SyntaxError)
-      throw new KernelError('KERNEL_PLUGIN_SYNTAX', { plugin, file, reason }, options)
-    throw new KernelError('KERNEL_PLUGIN_IMPORT', { plugin, file, reason }, options)
+    const code = error instanceof SyntaxError ? 'KERNEL_PLUGIN_SYNTAX' : 'KERNEL_PLUGIN_IMPORT'
+    throw new KernelError(code, { plugin, file, reason: reasonOf(error) }, { cause: error })
   }
 }
 

@@ -49,18 +49,12 @@ export function orderPlugins(
 
 function dependenciesOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Dependency[] {
   const needs: Dependency[] = []
-  const need = (on: Plugin, token: Token<unknown>, relation: string) => {
-    if (on !== plugin)
+  const need = (on: Plugin | undefined, token: Token<unknown>, relation: string) => {
+    if (on !== undefined && on !== plugin)
       needs.push({ on, why: `${plugin.name} ${relation} ${serviceName(token)} from ${on.name}` })
   }
-  for (const token of plugin.requires ?? []) {
-    const provider = providers.get(token)
-    if (provider !== undefined) need(provider, token, 'requires')
-  }
-  for (const token of plugin.optional ?? []) {
-    const provider = providers.get(token)
-    if (provider !== undefined) need(provider, token, 'uses')
-  }
+  for (const token of plugin.requires ?? []) need(providers.get(token), token, 'requires')
+  for (const token of plugin.optional ?? []) need(providers.get(token), token, 'uses')
   for (const token of plugin.collects ?? []) {
     for (const other of plugins) if (other.extends?.includes(token)) need(other, token, 'collects')
   }

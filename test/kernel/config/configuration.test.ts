@@ -156,9 +156,6 @@ t.test('a plugin can declare its own properties, but cannot redeclare existing o
   t.equal((settings as Settings<string>).string('acme.audit.log-file'), '/nowhere/a')
   t.equal((settings as Settings<string>).number('acme.audit.interval'), 5000)
   t.notMatch(JSON.stringify(effective()), /geheim/)
-  t.throws(() => load([], { declarations: [file, file] }), /acme\.audit\.log-file is declared twice/)
-  const taken = { ...file, name: 'axoniq.axonserver.po-rt' }
-  t.throws(() => load([], { declarations: [taken] }), /declared twice/)
 })
 
 t.test('secrets do not appear in any output', async t => {

@@ -66,8 +66,8 @@ export function reviewSecurity(
     const messages = outcome.action === 'refuse' ? refusals : warnings
     messages.push(`${key} (${where}) ${outcome.text}.`)
   }
-  for (const { match, value, where } of resolved.set.values()) {
-    const setting = { id: idOf(match.name), key: match.name, value: [value].flat().join(',') }
+  for (const { match, text, where } of resolved.set.values()) {
+    const setting = { id: idOf(match.name), key: match.name, value: text }
     report(match.name, where, applyRules(KNOWN_RULES, setting, protection))
   }
   for (const { match, where } of blankedSwitches(sources, resolved))

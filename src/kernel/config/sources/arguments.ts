@@ -7,30 +7,27 @@ export interface ArgumentProperties {
   readonly system: readonly RawEntry[]
 }
 
+const SYSTEM_PROPERTY = /^-D([^=]+)(?:=(.*))?$/s
+
 /** Extracts the properties from command-line arguments, ignoring all other arguments. */
 export function parseArguments(argv: readonly string[]): ArgumentProperties {
-  const options: RawEntry[] = []
-  for (const argument of argv) {
-    const match = /^--([A-Za-z][^=]*)(?:=(.*))?$/s.exec(argument)
-    if (match !== null) options.push({ key: match[1]!, value: match[2], where: `argument --${match[1]}` })
-  }
-  return { options, system: parseSystemProperties(argv, 'argument') }
+  const options = parseEntries(argv, /^--([A-Za-z][^=]*)(?:=(.*))?$/s, 'argument --')
+  return { options, system: parseEntries(argv, SYSTEM_PROPERTY, 'argument -D') }
 }
 
 /** Extracts the `-D` options from `JAVA_OPTS` and the JVM's other option variables. */
 export function parseJavaOptions(env: NodeJS.ProcessEnv): RawEntry[] {
   return ['JAVA_OPTS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'].flatMap(name =>
-    parseSystemProperties(splitArguments(env[name] ?? ''), name)
+    parseEntries(splitArguments(env[name] ?? ''), SYSTEM_PROPERTY, `${name} -D`)
   )
 }
 
-function parseSystemProperties(args: readonly string[], origin: string): RawEntry[] {
-  const entries: RawEntry[] = []
-  for (const arg of args) {
-    const match = /^-D([^=]+)(?:=(.*))?$/s.exec(arg)
-    if (match !== null) entries.push({ key: match[1]!, value: match[2], where: `${origin} -D${match[1]}` })
-  }
-  return entries
+/** Returns an entry for each argument that matches `pattern`, which captures the key and the value. */
+function parseEntries(args: readonly string[], pattern: RegExp, origin: string): RawEntry[] {
+  return args.flatMap(argument => {
+    const [, key, value] = pattern.exec(argument) ?? []
+    return key === undefined ? [] : { key, value, where: origin + key }
+  })
 }
 
 /** Splits on whitespace, except inside quotes. */

@@ -26,46 +26,33 @@ export interface MatchedEntry {
   readonly where: string
 }
 
+const LIST_ITEMS_MAX = 10_000
+
 type Finder = (key: string) => PropertyMatch | undefined
 
 /** Matches the entries of one source to properties. If the source sets a property twice, the last entry wins. */
 export function matchEntries(entries: readonly RawEntry[], find: Finder): ConfigurationSource {
   const matched = new Map<string, MatchedEntry>()
-  const lists = new Map<
-    string,
-    { readonly entry: RawEntry; readonly match: PropertyMatch; readonly items: string[] }
-  >()
+  const lists = new Map<string, MatchedEntry & { readonly value: string[] }>()
   const unknown: RawEntry[] = []
   const problems: string[] = []
   for (const entry of entries) {
     const match = find(entry.key)
     if (match === undefined) unknown.push(entry)
-    else if (match.index !== undefined) collectItem(lists, entry, match)
-    else addEntry(matched, entry, match, problems)
+    else if (match.index === undefined) addEntry(matched, entry, match, problems)
+    else {
+      const list = lists.get(match.id) ?? { match, value: [] as string[], where: entry.where }
+      lists.set(match.id, list)
+      if (match.index < LIST_ITEMS_MAX) list.value[match.index] = String(entry.value ?? '')
+    }
   }
-  for (const { entry, match, items } of lists.values()) {
-    matched.set(match.id, { match, value: items.filter(item => item !== undefined), where: entry.where })
-  }
+  for (const [id, list] of lists)
+    matched.set(id, { ...list, value: list.value.filter(item => item !== undefined) })
   return { entries, matched: [...matched.values()], unknown, problems }
 }
 
 export function matchFileEntries(entries: readonly RawEntry[], index: PropertyIndex): ConfigurationSource {
   return matchEntries(entries, key => index.find(key))
-}
-
-const LIST_ITEMS_MAX = 10_000
-
-function collectItem(
-  lists: Map<string, { readonly entry: RawEntry; readonly match: PropertyMatch; readonly items: string[] }>,
-  entry: RawEntry,
-  match: PropertyMatch
-): void {
-  let list = lists.get(match.id)
-  if (list === undefined) {
-    list = { entry, match, items: [] }
-    lists.set(match.id, list)
-  }
-  if (match.index! < LIST_ITEMS_MAX) list.items[match.index!] = String(entry.value ?? '')
 }
 
 function addEntry(
