@@ -1,6 +1,7 @@
 import {
   type AccessAdministration,
   type ApplicationRecord,
+  findApplication,
   mergeGrants,
   requireRemainingAdministrator
 } from '../../src/access/index.js'
@@ -11,7 +12,7 @@ import {
   Token
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ApplicationAdminService'
 
@@ -56,12 +57,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
       ),
       unaryMethod(
         `${SERVICE}/GetApplication`,
-        request => {
-          const name = nameIn(request)
-          const found = access.state.applications.find(application => application.name === name)
-          if (found === undefined) throw new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
-          return overview(found)
-        },
+        request => overview(findApplication(access.state, nameIn(request))),
         methodOptions('LIST_APPS')
       ),
       listMethod(

@@ -82,7 +82,8 @@ function withRecord<T extends { readonly name: string }>(records: readonly T[], 
   )
 }
 
-function findApplication({ applications }: AccessState, name: string): ApplicationRecord {
+/** Returns the application with this name. Throws AXONIQ-1300 if there is none. */
+export function findApplication({ applications }: AccessState, name: string): ApplicationRecord {
   const found = applications.find(application => application.name === name)
   if (found === undefined) throw unknownApplication(name)
   return found

@@ -3,7 +3,7 @@ export {
   type SaveApplicationRequest,
   type SaveUserRequest
 } from './access-administration.js'
-export { type AccessChange, applyAccessChange, withoutContext } from './access-change.js'
+export { type AccessChange, applyAccessChange, findApplication, withoutContext } from './access-change.js'
 export { AccessControl, type AccessControlOptions, type RefusalReason } from './access-control.js'
 export {
   type AccessState,

@@ -1,4 +1,4 @@
-import { formatAddress, type Logger } from '../../../src/kernel/index.js'
+import { formatAddress } from '../../../src/kernel/index.js'
 import {
   type CallCounters,
   type CallLimits,
@@ -11,19 +11,12 @@ import {
   RejectedCall
 } from '../../../src/peers/index.js'
 import { ServerError } from '../../../src/wire/index.js'
-import type { LocalIdentity } from '../sockets/identity.js'
-import type { ConnectionOptions, TargetAddress } from '../sockets/peer-connection.js'
+import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
 import { CallLane, type CallLaneOptions } from './call-lane.js'
 import { type CallStats, callStats } from './call-stats.js'
 
-export interface PeerCallsOptions extends ConnectionOptions {
-  readonly identity: LocalIdentity
-  readonly addressOf: (node: string) => TargetAddress | undefined
-  readonly log: Logger
-  readonly retryMsMax: number
+export interface PeerCallsOptions extends OutboundOptions {
   readonly limits: Partial<CallLimits>
-  /** Called when `isConnected` may have changed for the node. */
-  readonly onChange: (node: string) => void
 }
 
 interface PeerLanes {

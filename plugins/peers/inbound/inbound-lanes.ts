@@ -14,18 +14,14 @@ import type { FrameSocket } from '../sockets/frame-socket.js'
 import type { LocalIdentity } from '../sockets/identity.js'
 import { InboundCallLane } from './inbound-call-lane.js'
 import type { InboundStats, LaneHandler } from './inbound-connection.js'
-import { InboundRaftLane } from './inbound-raft-lane.js'
+import { InboundRaftLane, type InboundRaftLaneOptions } from './inbound-raft-lane.js'
 
-export interface InboundLanesOptions {
+export interface InboundLanesOptions extends InboundRaftLaneOptions {
   readonly identity: LocalIdentity
   readonly clock: Clock
   readonly log: Logger
-  /** Returns the receiver of Raft messages, if there currently is one. */
-  readonly receiver: () => TransportReceiver | undefined
   readonly methods: ServedMethods
   readonly limits: Partial<CallLimits>
-  /** Maximum size of a message, which may arrive in fragments. */
-  readonly messageBytesMax: number
   /** A call connection is closed if the caller sends nothing for this long. */
   readonly silentMsMax: number
 }

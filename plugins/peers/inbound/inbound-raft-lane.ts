@@ -3,6 +3,7 @@ import { FrameKind, type GroupMember, type OpenedFrame } from '../../../src/peer
 import type { InboundStats, LaneHandler } from './inbound-connection.js'
 
 export interface InboundRaftLaneOptions {
+  /** Returns the receiver of Raft messages, if there currently is one. */
   readonly receiver: () => TransportReceiver | undefined
   /** Maximum size of a message that arrives in chunks. */
   readonly messageBytesMax: number

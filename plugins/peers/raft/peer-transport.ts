@@ -1,21 +1,11 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
-import type { Logger } from '../../../src/kernel/index.js'
-import type { LocalIdentity } from '../sockets/identity.js'
-import type { ConnectionOptions, TargetAddress } from '../sockets/peer-connection.js'
+import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
 import { Peer } from './peer.js'
 import { TransferOpener } from './transfer-opener.js'
 
-export interface PeerTransportOptions extends ConnectionOptions {
-  readonly identity: LocalIdentity
-  /** Resolves a node's address. Called for every connection attempt. */
-  readonly addressOf: (node: string) => TargetAddress | undefined
-  readonly log: Logger
-  /** Maximum backoff between connection attempts. */
-  readonly retryMsMax: number
+export interface PeerTransportOptions extends OutboundOptions {
   /** Maximum bytes queued for one peer. Beyond that, appends are dropped and Raft is notified. */
   readonly queueBytesMax: number
-  /** Called when `isConnected` may have changed for the node. */
-  readonly onChange: (node: string) => void
 }
 
 export type PeerStats = ReturnType<typeof statsOf>

@@ -1,4 +1,4 @@
-import type { Timer } from '../../../src/kernel/index.js'
+import type { Logger, Timer } from '../../../src/kernel/index.js'
 import {
   decodeWelcome,
   FrameKind,
@@ -13,6 +13,18 @@ import {
   PeerConnection,
   type TargetAddress
 } from './peer-connection.js'
+
+/** What the Raft transport and the calls need to stay connected to any number of peers. */
+export interface OutboundOptions extends ConnectionOptions {
+  readonly identity: LocalIdentity
+  /** Resolves a node's address. Called for every connection attempt. */
+  readonly addressOf: (node: string) => TargetAddress | undefined
+  readonly log: Logger
+  /** Maximum backoff between connection attempts. */
+  readonly retryMsMax: number
+  /** Called when `isConnected` may have changed for the node. */
+  readonly onChange: (node: string) => void
+}
 
 export interface ReconnectOptions extends ConnectionOptions {
   readonly identity: LocalIdentity

@@ -23,10 +23,6 @@ export class ByteReader {
     this.#at = start
   }
 
-  get offset(): number {
-    return this.#at
-  }
-
   get remaining(): number {
     return this.end - this.#at
   }

@@ -119,13 +119,6 @@ export class Http2Stream implements Sender {
     }
   }
 
-  /** Closes the stream immediately by sending RST_STREAM with `code`. */
-  reset(code: ErrorCode): void {
-    if (this.isClosed) return
-    this.owner.reset(this.id, code)
-    this.#close()
-  }
-
   /** Charges memory that the listener retains until the stream closes. */
   occupy(bytes: number): void {
     if (!this.isClosed) this.owner.queued(this, bytes)

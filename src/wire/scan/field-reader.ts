@@ -19,18 +19,15 @@ const TWO_POW_32 = 4294967296
  * unmatched end-group tag, wire types 6 and 7, a varint longer than ten bytes, or a length that overruns the message.
  */
 export class FieldReader {
-  buffer: Buffer
-  position: number
-  end: number
   /** Offset of the most recently read tag. */
   fieldStart = 0
   #tag = 0
 
-  constructor(buffer: Buffer, position = 0, end = buffer.length) {
-    this.buffer = buffer
-    this.position = position
-    this.end = end
-  }
+  constructor(
+    readonly buffer: Buffer,
+    public position = 0,
+    public end = buffer.length
+  ) {}
 
   /** Repositions the reader to the range [`position`, `end`) of the same buffer. */
   moveTo(position: number, end: number): void {
