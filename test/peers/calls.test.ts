@@ -4,7 +4,13 @@ import fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
 import { callNode, NodeCallError } from '../../src/peers/index.js'
-import { type GrpcMethod, listMethod, unaryMethod, unknownContextError } from '../../src/wire/grpc/index.js'
+import {
+  type GrpcMethod,
+  listMethod,
+  type UnaryCall,
+  unaryMethod,
+  unknownContextError
+} from '../../src/wire/grpc/index.js'
 import { GrpcStatus, ServerError } from '../../src/wire/index.js'
 import { linkNodes } from '../support/linked-nodes.js'
 import { CallRecorder, path, recorded, until, writeUntilBackpressure } from './call-recorder.js'
@@ -312,4 +318,36 @@ t.test('a call without a response times out', async t => {
   clock.advance(1)
   await t.rejects(response, { code: 'AXONIQ-1500', isUnprocessed: false, message: /within 700 ms/ })
   await until('the service receives the cancel', () => service.calls[0]!.cancelled)
+})
+
+t.test('a unary service learns that its caller has cancelled', async t => {
+  const served: UnaryCall[] = []
+  const nodes = linkNodes(['a', 'b'], {
+    b: [{ path, kind: 'unary', anyContext, handle: (_, call) => void served.push(call) }]
+  })
+  const call = nodes.callsOf('a').open('b', { path }, new CallRecorder())
+  call.write(Buffer.alloc(1))
+  call.end()
+  await until('the call arrives', () => served.length === 1)
+  let cancellations = 0
+  served[0]!.onCancel(() => cancellations++)
+  call.cancel()
+  await until('the cancellation arrives', () => cancellations === 1)
+  served[0]!.onCancel(() => cancellations++)
+  t.equal(cancellations, 2, 'a listener that is registered afterwards runs immediately')
+})
+
+t.test('a unary call requires exactly one request message', async t => {
+  const nodes = linkNodes(['a', 'b'], { b: [echo()] })
+  for (const [count, reason] of [
+    [0, /received none/],
+    [2, /received more than one/]
+  ] as const) {
+    const received = new CallRecorder()
+    const call = nodes.callsOf('a').open('b', { path }, received)
+    for (let i = 0; i < count; i++) call.write(Buffer.alloc(1))
+    call.end()
+    await until('the call ends', () => received.isOver)
+    t.match(received.failure?.error, { status: GrpcStatus.INTERNAL, message: reason })
+  }
 })

@@ -254,3 +254,25 @@ t.test('a flood of unauthenticated connections does not lock out peers, and is l
   t.equal(await a.call('b'), 'hello')
   t.equal(a.network.transport.peers[0]!.losses, 0)
 })
+
+t.test('limits the number of nodes that are called by address, and reports their calls', async t => {
+  const a = await start(t, 'a')
+  const b = await start(t, 'b')
+  await a.call(b.address)
+  await a.call({ ...b.address, inAnyCluster: true })
+  t.same([...a.network.calls.stats.keys()], [`${host}:${b.address.port}`])
+  for (let i = 2; i < 64; i++)
+    a.network.calls.open({ host: `127.0.0.${i}`, port: b.address.port }, { path }, new CallRecorder())
+  await t.rejects(a.call({ host: '127.0.0.64', port: b.address.port }), { code: 'AXONIQ-1900' })
+  t.equal(await a.call(b.address), 'hello', 'an address that is already in use can still be called')
+})
+
+t.test('a caller that cancels a rejected call is not notified', async t => {
+  const { network } = await start(t, 'a')
+  const [cancelled, waiting] = [new CallRecorder(), new CallRecorder()]
+  network.calls.open('a', { path }, cancelled).cancel()
+  network.calls.open('a', { path }, waiting)
+  await until('the other call fails', () => waiting.isOver)
+  t.match(waiting.failure?.error.message, /cannot call itself/)
+  t.equal(cancelled.isOver, false)
+})

@@ -1,0 +1,57 @@
+import t from 'tap'
+import type { GrpcMethod, StreamMethod, UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
+import { ServerError } from '../../src/wire/index.js'
+import { Caller } from './caller.js'
+import { StoreNodes, TrackedStream } from './forwarding-nodes.js'
+
+const path = '/test.Store/Method'
+
+/** Wraps a method for forwarding on the leader, so that the local service receives the wrapper instead of the client's call. */
+function onLeader<Method extends GrpcMethod>(method: Method): Method {
+  return new StoreNodes().a.forwarding.apply({ methods: [{ ...method, place: 'leader' }] })
+    .methods[0] as Method
+}
+
+function callUnary(): { caller: Caller; served: UnaryCall[] } {
+  const served: UnaryCall[] = []
+  const caller = new Caller(path)
+  const method = onLeader<UnaryMethod>({ path, kind: 'unary', handle: (_, call) => void served.push(call) })
+  method.handle(Buffer.from('?'), caller)
+  return { caller, served }
+}
+
+t.test("a unary service sees its client's headers and cancellation", async t => {
+  const { caller, served } = callUnary()
+  const call = served[0]!
+  let cancellations = 0
+  call.onCancel(() => cancellations++)
+  t.equal(call.metadata, caller.metadata)
+  t.equal(call.cancelled, false)
+  caller.cancel()
+  t.same([call.cancelled, cancellations], [true, 1])
+})
+
+t.test('a unary call with an unknown outcome is not retried', async t => {
+  const { caller, served } = callUnary()
+  served[0]!.fail(new ServerError('AXONIQ-10003', 'no quorum'))
+  t.same([caller.outcome, served.length], ['AXONIQ-10003', 1])
+})
+
+for (const kind of ['clientStream', 'bidiStream'] as const)
+  t.test(`backpressure passes between the client and the service of a ${kind}`, async t => {
+    let service: TrackedStream | undefined
+    const method = onLeader<StreamMethod>({
+      path,
+      kind,
+      placeOf: () => 'leader',
+      open: call => (service = new TrackedStream(call))
+    })
+    const caller = new Caller(path, call => method.open(call))
+    caller.send('1')
+    service!.call.pause()
+    t.equal(caller.isPaused, true)
+    service!.call.resume()
+    t.equal(caller.isPaused, false)
+    caller.drain()
+    t.same(service!.received, ['1', '(drain)'])
+  })
