@@ -290,3 +290,18 @@ async function first<T>(items: AsyncIterable<T>): Promise<T | undefined> {
   for await (const item of items) return item
   return undefined
 }
+
+t.test('discards the staged files of an interrupted transfer after ten minutes', async t => {
+  const { leader, options } = await pair()
+  await runWorkload(leader, 60)
+  const joined = await Member.open(options)
+  const staged = () => options.fs.list(`${joined.store.options.directory}/incoming-1`)
+  await t.rejects(transferState(leader, joined, { breakAt: 2 }), { name: 'TransferInterruptedError' })
+  t.equal((await staged()).length, 2)
+
+  joined.clock.advance(10 * 60_000)
+  // Closing waits for a discard that has started, but does not start one.
+  await joined.close()
+  t.same(await staged(), [])
+  await leader.close()
+})
