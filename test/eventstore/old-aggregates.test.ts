@@ -59,7 +59,7 @@ class Trial {
   }
 
   async crash(): Promise<void> {
-    await this.member.store.state.flush()
+    await this.member.store.state.segments.flush()
     this.#fs.crash()
     this.#store.crash(this.#random)
     await this.open()

@@ -48,7 +48,7 @@ const append = async (node: StoreFixture, from: number, to: number, text = '') =
 
 /** Simulates a killed process: everything that it wrote persists, but nothing is closed cleanly. */
 async function kill(node: StoreFixture): Promise<void> {
-  await node.store.state.flush()
+  await node.store.state.segments.flush()
   node.store.closeStreams()
 }
 
@@ -158,7 +158,7 @@ t.test('rejects event files that are missing, outdated or from another node', as
   const older = newNode(t)
   const node = await StoreFixture.open(older)
   await append(node, 0, 2)
-  await node.store.state.flush()
+  await node.store.state.segments.flush()
   const copy = join(older.directory, 'copy')
   cpSync(eventsOf(older), copy, { recursive: true })
   await append(node, 2, 4)

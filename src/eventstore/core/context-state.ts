@@ -200,11 +200,6 @@ export class ContextState implements StateCore {
     for (const state of this.#opened) state.checkpointed?.(checkpoint)
   }
 
-  /** Writes applied transactions to the segment files. */
-  flush(): Promise<void> {
-    return this.#flush.run()
-  }
-
   /** Makes all applied transactions durable in the segment files. */
   syncEvents(): Promise<void> {
     return this.segments.sync(this.segments.checkpointPosition())

@@ -89,10 +89,6 @@ export class EventTracker {
     return text.slice(0, READER_LENGTH_MAX).replace(/\p{Cc}/gu, '_')
   }
 
-  get permits(): number {
-    return this.#permits
-  }
-
   /** Grants the permits of the first request. A stream that never receives permits is closed after a timeout. */
   start(permits: number): void {
     if (this.#closed) return

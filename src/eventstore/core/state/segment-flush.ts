@@ -24,7 +24,7 @@ export class SegmentFlush {
    * Flushes the segments. Never rejects: on a full disk the journal still has the events and the next call retries, and the segments report
    * I/O errors themselves.
    */
-  run(): Promise<void> {
+  #run(): Promise<void> {
     this.#flushing ??= this.segments
       .flush()
       .then(() => this.#setDiskFull(false))
@@ -39,7 +39,7 @@ export class SegmentFlush {
 
   /** Called after each round of applied entries. If it returns a promise, the next round waits for it. */
   endRound(): Promise<void> | undefined {
-    const flushing = this.run()
+    const flushing = this.#run()
     return this.segments.unwrittenBytes > this.options.unwrittenBytesMax
       ? flushing.then(() => this.#awaitDiskSpace())
       : undefined
@@ -59,7 +59,7 @@ export class SegmentFlush {
     const canRecover = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
     while (canRecover() && this.segments.unwrittenBytes > 2 * unwrittenBytesMax) {
       await sleep(clock, FULL_DISK_RETRY_MS)
-      await this.run()
+      await this.#run()
     }
     // The context is about to be closed, or is still replaying its log. Stop applying entries, so that memory does not fill up.
     if (this.segments.failure !== undefined) throw this.segments.failure

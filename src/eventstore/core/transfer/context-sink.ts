@@ -114,11 +114,8 @@ export class ContextSink implements StateSink {
     const { segment, dataLength: length, nextToken, recordsCrc } = active
     try {
       await requireContinuation(current, await this.#flushedSegments(), segments)
-      await SegmentManifest.create(
-        current.options.store,
-        state.keySpace,
-        this.#manifest.segments.slice(0, -1)
-      )
+      const sealed = this.#manifest.segments.slice(0, -1)
+      await SegmentManifest.create(current.options.store, state.keySpace, sealed)
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
         ...current.features.savedFeatures(this.#manifest),
