@@ -6,6 +6,7 @@ import { type Components, createComponents } from './components.js'
 import type { SplitBrainFacts } from './health/facts.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
+import { isMemberRemoved } from './replicas/removal-checker.js'
 import { transferLeadership } from './routing/leadership-transfer.js'
 import { Startup } from './startup.js'
 
@@ -121,14 +122,7 @@ export class Cluster {
 
   /** Transfers the leadership of a context, whichever node holds it. Resolves with the name of the new leader's node. */
   transferLeadership(record: ContextRecord, to?: string): Promise<string> {
-    const { reports, rpc, router } = this.#components
-    return transferLeadership(record, to, {
-      ...this.options,
-      node: router.node,
-      reports,
-      rpc,
-      connected: () => this.connected()
-    })
+    return transferLeadership(record, to, { ...this.#components.common, reports: this.reports })
   }
 
   onChange(listener: () => void): void {
@@ -175,7 +169,7 @@ export class Cluster {
   }
 
   #poll(): void {
-    const { relocation, fence, removals, ownRecord } = this.#components
+    const { relocation, fence, common, ownRecord } = this.#components
     relocation.poll()
     fence.poll()
     void this.bootstrapGuard.check()
@@ -196,7 +190,7 @@ export class Cluster {
     if (metadata.wasNodeRemoved(this.router.node, ownId)) void this.#leave()
     // A member that was removed while disconnected, or before it received the metadata, is never notified and has to poll.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
-      void removals.isRemoved(ADMIN_GROUP, ownId, this.connected()).then(isRemoved => {
+      void isMemberRemoved(ADMIN_GROUP, ownId, common).then(isRemoved => {
         if (isRemoved && this.admin.ownId === ownId) void this.#leave()
       })
     } else if (hasLeader && !isJoining) ownRecord.update()

@@ -10,8 +10,6 @@ import { Rejoiner } from './membership/rejoiner.js'
 import { Relocation } from './membership/relocation.js'
 import { Topology } from './membership/topology.js'
 import { AdminGroup } from './metadata/admin-group.js'
-import { ADMIN_GROUP } from './metadata/names.js'
-import { memberIdAt } from './metadata/positions.js'
 import type { RecoveryDecision } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
@@ -28,7 +26,6 @@ import { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
 import { PreservedStoreVerifier } from './replicas/preserved/store-verifier.js'
 import { Attester } from './replicas/quarantine/attester.js'
 import { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
-import { RemovalChecker } from './replicas/removal-checker.js'
 import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
@@ -62,11 +59,10 @@ function truncateFailures(failing: readonly ContextFailure[]): ContextFailure[] 
 
 /** Creates and wires the cluster components of one node. Each receives the components created before it, and callbacks for later ones. */
 export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) {
-  const { eventStore, consensus, link } = options
+  const { eventStore } = options
   const { connected, isStopped } = lifeCycle
   const node = options.describe().name
   const rpc = new RpcClient(options.calls, options.clock)
-  const isConnected = (other: string) => connected().includes(other)
 
   // The cluster metadata and its write path.
   const admin: AdminGroup = new AdminGroup({
@@ -79,12 +75,10 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const common = { ...options, node, admin, metadata, rpc, connected }
   const reports: NodeReports = new NodeReports({
     ...common,
-    featureVersionMax: admin.featureVersionMax,
     waitsFor: group => reconciler.waitsFor(group),
     followers: status => replication.followers(status),
     retention: () => retention.reports(),
     integrity: () => repair.report(),
-    onPeerRepaired: () => eventStore.integrity.repairer.retryNow(),
     pendingStores: () => storeVerifier.pending,
     failing: () =>
       truncateFailures([
@@ -99,9 +93,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
           reason,
           work: 'open' as const
         }))
-      ]),
-    isFull: () => eventStore.lowDiskSpaceReason !== undefined,
-    send: (other, report) => rpc.call(other, ClusterRpc.report, report)
+      ])
   })
   const changes = new MetadataWriter({ ...common, reports })
 
@@ -111,15 +103,10 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const ownRecord = new LocalNodeRecord({ ...common, changes, isMoving: () => relocation.isMoving })
   // A node that has lost its journal must not act as the member that the metadata still lists.
   const ownName = () => (admin.isJournalLost ? undefined : ownRecord.current?.name)
-  const joiner = new Joiner({
-    ...common,
-    problem: () => link.problem,
-    admitted: (cluster, nodes) => topology.set(cluster, new Map(Object.entries(nodes)))
-  })
+  const joiner = new Joiner({ ...common, admitted: (cluster, nodes) => topology.set(cluster, nodes) })
   const rejoiner = new Rejoiner({ ...common, leave: () => lifeCycle.leave() })
   const bootstrapGuard = new BootstrapGuard({ ...common, discard: () => lifeCycle.leave({ asNew: true }) })
   const fence = new Fence(common)
-  const removals = new RemovalChecker(rpc, consensus)
 
   // The replicas on this node.
   const leaderOf = (group: number) => reports.leaderOf(group)
@@ -135,22 +122,12 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     orphans,
     storeVerifier,
     isFenced: (context, id) => fence.excludes(context, id),
-    recoverReplica: (record, desired) => recoverReplica(record, desired, { ...options, orphans }),
-    stopGroup: group => consensus.stop(group),
-    resignGroup: async group => {
-      await consensus.resign(group)
-      // The I/O error may have struck after a received snapshot was checkpointed but before the log was reset.
-      const newest = eventStore.checkpointer.newest(group)
-      if (newest !== undefined) consensus.checkpointed(group, newest.position)
-    },
-    created: (record, member) => startFirstElection(record, member, { ...options, isConnected, isStopped }),
-    ownIdIn: group =>
-      consensus.membershipOf(group)?.self ?? memberIdAt(eventStore.checkpointer.newest(group)?.position),
-    isRemoved: (group, id) => removals.isRemoved(group, id, connected()),
+    recoverReplica: (record, desired) => recoverReplica(record, desired, { ...common, orphans }),
+    created: (record, member) => startFirstElection(record, member, { ...common, isStopped }),
     failuresChanged: () => reports.notify()
   })
   const stores = new StoreQueryHandler({
-    ...options,
+    ...common,
     hasPreserved: id => metadata().dispositionOf(id, undefined) === 'preserve' && local.hasRemoved(id)
   })
   const storeSelector = new InitialStoreSelector({
@@ -163,10 +140,10 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     attest: (other, call) =>
       other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call)
   })
-  const router = new ContextRouter({ ...common, ownName, local, reports, isConnected })
+  const router = new ContextRouter({ ...common, ownName, local, reports })
 
   // Background work on the groups.
-  const replication = new ReplicationMonitor({ ...common, adminCorruption: () => admin.corruption })
+  const replication = new ReplicationMonitor(common)
   const retention: Retention = new Retention(common)
   const repair: ClusterRepair = new ClusterRepair({
     ...common,
@@ -180,7 +157,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     oldEventsHeld: context => retention.guard.oldEventsHeld(context),
     report: revisions => changes.send({ kind: 'settled', revisions })
   })
-  const replicaSummaries = () => localReplicaSummaries(metadata().contexts, { ...options, orphans })
+  const replicaSummaries = () => localReplicaSummaries(metadata().contexts, { ...common, orphans })
   const quorumRecovery = new QuorumRecovery({
     ...common,
     changes,
@@ -189,18 +166,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     reopenAlone: lifeCycle.reopenAlone
   })
 
-  const formsByItself = options.formsByItself ?? false
-  const caughtUp = async () => options.sequencer.readBarrier?.(ADMIN_GROUP)
-  const service = clusterService({
-    ...common,
-    caughtUp,
-    attester,
-    stores,
-    replicaSummaries,
-    changes,
-    reports,
-    formsByItself
-  })
+  const service = clusterService({ ...common, attester, stores, replicaSummaries, changes, reports })
   /** The components that have timers to stop. */
   const running = [
     rejoiner,
@@ -215,7 +181,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   ]
   return {
     admin,
-    rpc,
+    common,
     changes,
     fence,
     bootstrapGuard,
@@ -226,7 +192,6 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     quorumRecovery,
     rejoiner,
     relocation,
-    removals,
     repair,
     replication,
     reports,

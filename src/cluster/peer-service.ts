@@ -1,55 +1,29 @@
-import type { Consensus, Membership } from '../consensus/index.js'
-import type { Clock, Logger } from '../kernel/index.js'
-import { type NodeService, RefusalLog, rpcHandler } from '../peers/index.js'
-import { Admission } from './membership/admission.js'
-import type { AdminGroup } from './metadata/admin-group.js'
+import type { Membership } from '../consensus/index.js'
+import { type NodeService, rpcHandler } from '../peers/index.js'
+import { Admission, type AdmissionOptions } from './membership/admission.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import { describeRecoveries } from './recovery/fence.js'
 import type { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
 import type { Attester } from './replicas/quarantine/attester.js'
-import type { MetadataWriter } from './routing/metadata-writer.js'
 import type { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from './rpc/protocol.js'
 
-export interface ClusterServiceOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly admin: AdminGroup
+export interface ClusterServiceOptions extends AdmissionOptions {
   readonly attester: Attester
-  readonly changes: MetadataWriter
-  /** Resolves when this node has applied all committed metadata changes. */
-  readonly caughtUp: () => Promise<unknown>
   readonly stores: StoreQueryHandler
   readonly reports: NodeReports
-  readonly consensus: Pick<Consensus, 'status' | 'transferLeadership'>
   readonly replicaSummaries: () => readonly ReplicaSummary[]
-  readonly formsByItself: boolean
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 /** Implements the methods of `ClusterRpc`. */
 export function clusterService(options: ClusterServiceOptions): NodeService {
-  const { admin, changes, caughtUp, reports, consensus, clock, log } = options
-  const refusals = new RefusalLog(log, clock, "rejected a node's request to join")
-  const isForming = () =>
-    !admin.metadata.initialised &&
-    (!admin.isOpen ||
-      admin.membershipState?.kind === 'joining' ||
-      (options.formsByItself && admin.membershipState === undefined))
-  const admission = new Admission({ isForming, admin, changes, caughtUp, now: () => clock.now(), refusals })
-  const self = () => {
-    const { metadata, membershipState, isOpen } = admin
-    const joining = membershipState?.kind === 'joining' ? membershipState.cluster : null
-    return isOpen ? { node: options.node, cluster: metadata.cluster ?? joining } : undefined
-  }
+  const { admin, changes, reports, consensus } = options
+  const admission = new Admission(options)
   return {
     methods: [
       rpcHandler(ClusterRpc.join, call => admission.admit(call)),
       rpcHandler(ClusterRpc.rejoin, call => admission.readmit(call)),
-      rpcHandler(ClusterRpc.change, async change => ({
-        index: await changes.proposeLocally(change)
-      })),
+      rpcHandler(ClusterRpc.change, async change => ({ index: await changes.proposeLocally(change) })),
       rpcHandler(ClusterRpc.removal, ({ group, member }, node) => ({
         isRemoved:
           isRemovedOrObsolete(consensus.status(group)?.membership, member, node) ||
@@ -58,7 +32,7 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       })),
       rpcHandler(ClusterRpc.clusterIdentity, call => ({
         ...describeRecoveries(call, admin.metadata),
-        self: self()
+        self: admin.isOpen ? { node: options.node, cluster: admin.clusterId ?? null } : undefined
       })),
       rpcHandler(ClusterRpc.attest, call => options.attester.attest(call)),
       rpcHandler(ClusterRpc.replicas, () => options.replicaSummaries()),

@@ -48,7 +48,7 @@ export class Startup {
    * startup resume this after a crash.
    */
   async reopenAlone(decision: SurvivorDecision): Promise<void> {
-    const { eventStore, consensus, markers, randomId, exit: end } = this.options
+    const { eventStore, consensus, markers, randomId, exit } = this.options
     const { admin, topology, fence, rejoiner, local } = this.options.components
     const { checkpointer } = eventStore
     const lostCluster = admin.metadata.cluster!
@@ -70,7 +70,7 @@ export class Startup {
       admin.markClosed()
       await this.#openGroups(logs, lostCluster, decision)
     } catch (error) {
-      end('quorum-loss recovery failed; it resumes at the next start', error)
+      exit('quorum-loss recovery failed; it resumes at the next start', error)
       throw error
     }
   }
@@ -115,14 +115,12 @@ export class Startup {
     lostCluster: string | undefined,
     decision: SurvivorDecision
   ): Promise<GroupPosition | undefined> {
-    const { eventStore, consensus, link, markers, log, randomId, describe } = this.options
+    const { eventStore, consensus, link, markers, randomId } = this.options
     const { admin } = this.options.components
     const { checkpointer } = eventStore
-    const node = describe().name
     const groups = logs.map(({ group }) => group)
     const isSurvivor =
-      lostCluster !== undefined &&
-      (await forceSingleNodeCluster(lostCluster, { node, groups, checkpointer, consensus, log }))
+      lostCluster !== undefined && (await forceSingleNodeCluster(lostCluster, groups, this.options))
     const newId = randomId()
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
     const oldId = clusterIdAt(checkpoint)
@@ -139,7 +137,7 @@ export class Startup {
     if (isSurvivor) {
       // Persist the new id before opening the contexts, which can take minutes. A change or crash in that time would reconnect to the old
       // cluster.
-      await assignNewClusterId(admin, { cluster: newId, node, checkpointer, decision }, log)
+      await assignNewClusterId(admin, { cluster: newId, decision }, this.options)
       await checkpointer.run()
       if (clusterIdAt(checkpointer.newest(ADMIN_GROUP)) !== lostCluster)
         await markers.remove('continuing', lostCluster)

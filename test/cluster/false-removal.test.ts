@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { BOOTSTRAP_MEMBER_ID } from '../../src/cluster/metadata/records.js'
-import { RemovalChecker } from '../../src/cluster/replicas/removal-checker.js'
+import { isMemberRemoved } from '../../src/cluster/replicas/removal-checker.js'
 import { ClusterRpc } from '../../src/cluster/rpc/protocol.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { RpcClient, rpcHandler } from '../../src/peers/index.js'
@@ -25,7 +25,11 @@ t.test(
     const isRemoved = (member: number, response: { isRemoved: boolean; hasConfiguration?: boolean }) => {
       const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => response)] })
       const rpc = new RpcClient(nodes.callsOf('a'), systemClock)
-      return new RemovalChecker(rpc, { status: () => undefined }).isRemoved(ADMIN_GROUP, member, ['b'])
+      return isMemberRemoved(ADMIN_GROUP, member, {
+        rpc,
+        consensus: { status: () => undefined },
+        connected: () => ['b']
+      })
     }
     t.notOk(await isRemoved(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
     t.ok(await isRemoved(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))

@@ -1,6 +1,6 @@
-import type { Consensus, GroupStatus } from '../../consensus/index.js'
-import type { Clock, Timer } from '../../kernel/index.js'
-import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { GroupStatus } from '../../consensus/index.js'
+import type { Timer } from '../../kernel/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import { LagHistory, type LogSample } from './lag-history.js'
@@ -33,14 +33,6 @@ export interface FollowerStatus {
   readonly behindMs: number
 }
 
-export interface ReplicationMonitorOptions {
-  readonly metadata: () => ClusterMetadata
-  /** Describes the corruption in the `_admin` log, if any. The group does not run in that case. */
-  readonly adminCorruption: () => string | undefined
-  readonly consensus: Pick<Consensus, 'status' | 'groups'>
-  readonly clock: Clock
-}
-
 const SAMPLE_MS = 1000
 
 /** Reports the status of the local replicas, and the replication lag in the groups that this node leads. */
@@ -49,7 +41,7 @@ export class ReplicationMonitor {
   readonly #histories = new Map<number, LagHistory>()
   readonly #timer: Timer
 
-  constructor(private readonly options: ReplicationMonitorOptions) {
+  constructor(private readonly options: ComponentOptions) {
     this.#timer = pollContexts(
       options.clock,
       SAMPLE_MS,
@@ -75,7 +67,7 @@ export class ReplicationMonitor {
   }
 
   #corruptAdmin(): ReplicaStatus[] {
-    const failure = this.options.adminCorruption()
+    const failure = this.options.admin.corruption
     const nothing = { term: 0, committed: 0, applied: 0, followers: [] }
     return failure === undefined ? [] : [{ context: ADMIN_CONTEXT, state: 'fatal', failure, ...nothing }]
   }

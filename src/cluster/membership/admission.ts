@@ -1,8 +1,10 @@
 import { formatAddress, formatList, reasonOf } from '../../kernel/index.js'
-import type { RefusalLog } from '../../peers/index.js'
+import { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
+import { ADMIN_GROUP } from '../metadata/names.js'
+import { peerAddresses } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import {
   CLUSTER_PROTOCOL_VERSION,
@@ -12,20 +14,19 @@ import {
   type RejoinResponse
 } from '../rpc/protocol.js'
 
-export interface AdmissionOptions {
-  readonly admin: AdminGroup
+export interface AdmissionOptions extends ComponentOptions {
   readonly changes: MetadataWriter
-  readonly now: () => number
-  /** Resolves when this node has applied all committed metadata changes. */
-  readonly caughtUp: () => Promise<unknown>
-  /** Returns whether this node is itself still bootstrapping or joining a cluster automatically. */
-  readonly isForming: () => boolean
-  readonly refusals: Pick<RefusalLog, 'refused'>
+  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
+  readonly formsByItself?: boolean
 }
 
 /** Handles requests to join the cluster. Any member can admit a node. */
 export class Admission {
-  constructor(private readonly options: AdmissionOptions) {}
+  readonly #refusals: RefusalLog
+
+  constructor(private readonly options: AdmissionOptions) {
+    this.#refusals = new RefusalLog(options.log, options.clock, "rejected a node's request to join")
+  }
 
   /** Registers the calling node, and returns its member id and peers. Rejects with a `ServerError` if the node cannot join. */
   async admit(request: JoinRequest): Promise<JoinResponse> {
@@ -33,11 +34,11 @@ export class Admission {
       return await admit(request, this.options)
     } catch (error) {
       // Nodes that start together routinely send their requests too early, which does not merit a warning.
-      if (this.options.isForming()) throw error
+      if (isForming(this.options)) throw error
       const { name, internalHost, internalPort } = request.node
       const address = formatAddress(internalHost, internalPort)
       const code = error instanceof ServerError ? error.code : ''
-      this.options.refusals.refused(`${name} ${address} ${code}`, {
+      this.#refusals.refused(`${name} ${address} ${code}`, {
         node: name,
         place: address,
         reason: reasonOf(error)
@@ -61,15 +62,23 @@ export class Admission {
   }
 }
 
+/** Returns whether this node is itself still bootstrapping or joining a cluster automatically. */
+function isForming({ admin, formsByItself = false }: AdmissionOptions): boolean {
+  if (admin.metadata.initialised) return false
+  const { isOpen, membershipState } = admin
+  return !isOpen || membershipState?.kind === 'joining' || (formsByItself && membershipState === undefined)
+}
+
 async function admit(
   { protocol, rulesMax = 1, node, contexts, cluster: callerCluster, isAutomatic }: JoinRequest,
-  { admin, changes, now, caughtUp, isForming }: AdmissionOptions
+  options: AdmissionOptions
 ): Promise<JoinResponse> {
+  const { admin, changes, sequencer, clock } = options
   const { cluster, initialised } = admin.metadata
   if (!initialised || cluster === undefined)
     throw new ServerError(
       'AXONIQ-2502',
-      isForming()
+      isForming(options)
         ? 'The target node is still bootstrapping or joining its cluster. Try again shortly'
         : 'The target node is not in a cluster. Initialise it first (myelin init-cluster), or specify a different node'
     )
@@ -90,13 +99,13 @@ async function admit(
     )
   const isReplaced = admin.metadata.nodes.some(({ name, disk }) => name === node.name && disk !== node.disk)
   if (callerCluster === undefined && isAutomatic && isReplaced) {
-    await caughtUp()
+    await sequencer.readBarrier?.(ADMIN_GROUP)
     rejectEmptySecondary(admin.metadata, node.name)
   }
   // Wait until the registration is applied locally. An older record would have an id that was removed, or whose votes the node has lost.
   if (
     callerCluster === undefined &&
-    !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: now() }))
+    !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: clock.now() }))
   )
     throw new ServerError(
       'AXONIQ-2307',
@@ -109,14 +118,7 @@ async function admit(
       'AXONIQ-2307',
       `${node.name} was removed from this cluster and has not finished leaving it. Try again shortly`
     )
-  const others = nodes.filter(other => other !== record)
-  return {
-    cluster,
-    member: record.member,
-    nodes: Object.fromEntries(
-      others.map(({ name, internalHost, internalPort }) => [name, { host: internalHost, port: internalPort }])
-    )
-  }
+  return { cluster, member: record.member, nodes: peerAddresses(nodes.filter(other => other !== record)) }
 }
 
 /**

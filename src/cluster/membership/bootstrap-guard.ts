@@ -1,29 +1,14 @@
 import { createHash } from 'node:crypto'
-import type { Consensus } from '../../consensus/index.js'
-import type { EventStore } from '../../eventstore/index.js'
-import { type Clock, formatAddress, type Logger, reasonOf } from '../../kernel/index.js'
-import type { PeerAddress, PeerHandshake, PeerLink, RpcClient } from '../../peers/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
+import { formatAddress, reasonOf } from '../../kernel/index.js'
+import type { PeerAddress, PeerHandshake } from '../../peers/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { MarkerFiles } from '../metadata/marker-files.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
-export interface BootstrapGuardOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly admin: AdminGroup
-  readonly eventStore: EventStore
-  readonly consensus: Pick<Consensus, 'status' | 'halt'>
-  readonly link: Pick<PeerLink, 'onHandshake'>
-  readonly rpc: RpcClient
-  readonly markers: MarkerFiles
-  /** Resolves a host name, and rejects if the lookup fails. */
-  readonly resolve: (host: string) => Promise<unknown>
+export interface BootstrapGuardOptions extends ComponentOptions {
   /** Discards the cluster that this node bootstrapped, returning the node to the uninitialised state. */
   readonly discard: () => Promise<void>
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 /** The settings that decide whether an empty first node may bootstrap a cluster. */
@@ -195,14 +180,9 @@ export class BootstrapGuard {
    * forever.
    */
   #isForeign({ cluster }: PeerHandshake): boolean {
-    const { metadata, membershipState } = this.options.admin
-    const own =
-      metadata.cluster ?? (membershipState?.kind === 'joining' ? membershipState.cluster : undefined)
-    return (
-      cluster !== undefined &&
-      cluster !== own &&
-      !metadata.recoveries.some(({ lostCluster }) => lostCluster === cluster)
-    )
+    const { metadata, clusterId } = this.options.admin
+    const isFenced = metadata.recoveries.some(({ lostCluster }) => lostCluster === cluster)
+    return cluster !== undefined && cluster !== clusterId && !isFenced
   }
 
   /**

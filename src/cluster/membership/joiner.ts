@@ -1,9 +1,8 @@
-import { type Clock, formatAddress, isSameHost, type Logger, reasonOf, sleep } from '../../kernel/index.js'
-import type { PeerAddress, RpcClient } from '../../peers/index.js'
+import { formatAddress, isSameHost, reasonOf, sleep } from '../../kernel/index.js'
+import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
-import type { NodeDescription } from '../metadata/records.js'
-import { CLUSTER_PROTOCOL_VERSION, ClusterRpc, type JoinResponse } from '../rpc/protocol.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
+import { CLUSTER_PROTOCOL_VERSION, ClusterRpc } from '../rpc/protocol.js'
 
 export interface JoinOptions {
   /** The internal address of any node that is already in the cluster. */
@@ -14,16 +13,7 @@ export interface JoinOptions {
   readonly isAutomatic?: boolean
 }
 
-export interface JoinerOptions {
-  readonly admin: AdminGroup
-  readonly rpc: RpcClient
-  readonly clock: Clock
-  readonly log: Logger
-  readonly describe: () => NodeDescription
-  /** Returns why other nodes cannot reach this node, if they cannot. */
-  readonly problem: () => string | undefined
-  /** Resolves a host name, and rejects if the lookup fails. */
-  readonly resolve: (host: string) => Promise<unknown>
+export interface JoinerOptions extends ComponentOptions {
   /** Called with the cluster id and the other nodes once this node has been admitted. */
   readonly admitted: (cluster: string, nodes: Readonly<Record<string, PeerAddress>>) => void
 }
@@ -60,7 +50,7 @@ export class Joiner {
         'AXONIQ-2502',
         `${address} is this node's own address. Specify a node that is already in a cluster`
       )
-    const problem = this.options.problem()
+    const { problem } = this.options.link
     if (problem !== undefined)
       throw new ServerError('AXONIQ-2502', `The cluster would not be able to reach this node. ${problem}`)
     const { cluster, initialised } = admin.metadata
@@ -82,13 +72,10 @@ export class Joiner {
       })
     if (response.cluster === own) return
     if (own !== undefined || initialised) throw alreadyInClusterError(undefined)
-    await this.#enter(response)
-    admitted(response.cluster, response.nodes)
-    log.info({ through: address, member: response.member }, 'joined a cluster')
-  }
-
-  #enter({ cluster, member, nodes }: JoinResponse): Promise<void> {
-    return this.options.admin.join({ kind: 'joining', cluster, member, nodes })
+    const { member, nodes } = response
+    await admin.join({ kind: 'joining', cluster: response.cluster, member, nodes })
+    admitted(response.cluster, nodes)
+    log.info({ through: address, member }, 'joined a cluster')
   }
 
   async #checkHost(host: string): Promise<void> {

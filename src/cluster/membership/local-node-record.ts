@@ -1,18 +1,14 @@
-import { formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
+import { formatAddress, isSameHost, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { NodeDescription, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 
-export interface LocalNodeRecordOptions {
-  readonly admin: AdminGroup
+export interface LocalNodeRecordOptions extends ComponentOptions {
   readonly changes: MetadataWriter
-  readonly describe: () => NodeDescription
-  readonly randomId: () => string
   /** Returns whether this node runs at a new address from `recovery.json` that has not been recorded yet. */
   readonly isMoving: () => boolean
-  readonly log: Logger
 }
 
 /** Keeps this node's record in the cluster metadata up to date, so that other nodes learn of a new port or host name. */

@@ -1,6 +1,6 @@
-import type { Consensus, GroupStatus, Member, MemberChange } from '../../consensus/index.js'
-import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
-import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { GroupStatus, Member, MemberChange } from '../../consensus/index.js'
+import { reasonOf, type Timer } from '../../kernel/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import type { ContextRecord } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
@@ -13,17 +13,13 @@ import {
 } from './change-progress.js'
 import { type MembershipStep, nextStepRetaining } from './next-step.js'
 
-export interface MembershipReconcilerOptions {
-  readonly metadata: () => ClusterMetadata
-  readonly consensus: Pick<Consensus, 'status' | 'proposeMembership'>
+export interface MembershipReconcilerOptions extends ComponentOptions {
   /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
   readonly needed: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
   /** Returns a counter that increases while other members fetch those events. */
   readonly oldEventsHeld: (context: ContextRecord) => number
   /** Reports to `_admin` that these `[context id, revision]` pairs have taken effect. */
   readonly report: (revisions: readonly (readonly [number, number])[]) => Promise<void>
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 /** A membership revision that has not taken effect yet, as tracked by this node during one term as leader. */

@@ -1,22 +1,13 @@
-import type { Consensus, GroupPosition } from '../../consensus/index.js'
-import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/index.js'
-import type { RpcClient } from '../../peers/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
+import type { GroupPosition } from '../../consensus/index.js'
+import { DelayedTask, reasonOf } from '../../kernel/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { includesSelf, withMemberId } from '../metadata/positions.js'
-import type { NodeDescription } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
-export interface RejoinerOptions {
-  readonly admin: AdminGroup
-  readonly rpc: RpcClient
-  readonly consensus: Pick<Consensus, 'recoveredLog'>
-  readonly describe: () => NodeDescription
-  readonly connected: () => readonly string[]
+export interface RejoinerOptions extends ComponentOptions {
   /** Called if the cluster removed this node while it was down. */
   readonly leave: () => Promise<void>
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 const RETRY_MS = 250

@@ -1,23 +1,15 @@
-import type { EventStore } from '../../eventstore/index.js'
-import { type Logger, reasonOf } from '../../kernel/index.js'
-import type { PeerHandshake, PeerLink, RpcClient } from '../../peers/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
+import { reasonOf } from '../../kernel/index.js'
+import type { PeerHandshake } from '../../peers/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
+import type { NodeAddress, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import { isSameNodeAddress, type RecoveryFile } from './recovery-file.js'
 
-export interface RelocationOptions {
+export interface RelocationOptions extends ComponentOptions {
   readonly recoveryFile?: RecoveryFile | undefined
-  readonly describe: () => NodeDescription
-  readonly eventStore: EventStore
-  readonly link: Pick<PeerLink, 'onHandshake'>
-  readonly log: Logger
-  readonly admin: AdminGroup
   readonly changes: MetadataWriter
-  readonly rpc: RpcClient
-  readonly connected: () => readonly string[]
   /** Called when the results of `addressOf` have changed. */
   readonly changed: () => void
 }

@@ -1,15 +1,10 @@
-import type { Consensus } from '../../consensus/index.js'
-import type { PeerAddress, PeerLink } from '../../peers/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
+import type { PeerAddress } from '../../peers/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
+import { peerAddresses } from '../metadata/records.js'
 import type { Relocation } from './relocation.js'
 
-export interface TopologyOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly admin: AdminGroup
+export interface TopologyOptions extends ComponentOptions {
   readonly relocation: Relocation
-  readonly link: PeerLink
-  readonly consensus: Pick<Consensus, 'locateMembers'>
 }
 
 /** Configures the peer network with this node's cluster id and the nodes to stay connected to. */
@@ -24,27 +19,24 @@ export class Topology {
     consensus.locateMembers(relocation.nodesOfMembers())
     const { metadata, membershipState } = admin
     if (membershipState?.kind === 'joining') {
-      this.set(membershipState.cluster, new Map(Object.entries(membershipState.nodes)))
+      this.set(membershipState.cluster, membershipState.nodes)
       return
     }
     const others = metadata.nodes
       .filter(({ member, name }) => member !== admin.ownId && name !== node)
       .map(other => relocation.addressOf(other))
-    this.set(
-      metadata.cluster,
-      new Map(others.map(other => [other.name, { host: other.internalHost, port: other.internalPort }]))
-    )
+    this.set(metadata.cluster, peerAddresses(others))
   }
 
-  set(cluster: string | undefined, nodes: ReadonlyMap<string, PeerAddress>): void {
+  set(cluster: string | undefined, nodes: Readonly<Record<string, PeerAddress>>): void {
     if (cluster !== undefined && cluster === this.#abandoned) return
     this.options.link.setCluster(cluster)
-    this.options.link.setMembers(nodes)
+    this.options.link.setMembers(new Map(Object.entries(nodes)))
   }
 
   /** Disconnects from a cluster before quorum-loss recovery, and never connects under its id again. */
   abandon(cluster: string, temporaryId: string): void {
     this.#abandoned = cluster
-    this.set(temporaryId, new Map())
+    this.set(temporaryId, {})
   }
 }

@@ -101,14 +101,21 @@ export class AdminGroup {
     return this.#isOpen
   }
 
+  /** The id of the cluster that this node belongs to or is joining. */
+  get clusterId(): string | undefined {
+    return (
+      this.#metadata.cluster ??
+      (this.#membershipState?.kind === 'joining' ? this.#membershipState.cluster : undefined)
+    )
+  }
+
   /** This node's member id in `_admin`, or undefined if it does not belong to a cluster. */
   get ownId(): number | undefined {
     if (this.#membershipState?.kind === 'joining') return this.#membershipState.member
     // This runs for every client call, so avoid `applied`, which copies the log's history.
-    const membership = this.#isRunning
-      ? this.options.consensus.membershipOf(ADMIN_GROUP)
-      : this.#corruptAt?.membership
-    return (membership as { self: number } | undefined)?.self
+    return this.#isRunning
+      ? this.options.consensus.membershipOf(ADMIN_GROUP)?.self
+      : this.#corruptAt?.membership?.self
   }
 
   /** The index of the last log entry applied on this node. */

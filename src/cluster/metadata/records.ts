@@ -1,5 +1,6 @@
 import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
+import type { PeerAddress } from '../../peers/index.js'
 
 /** The member id of the node that bootstrapped the cluster, in `_admin` and in every group that existed before the node had a record. */
 export const BOOTSTRAP_MEMBER_ID = 1
@@ -170,4 +171,14 @@ export const EMPTY_STATE: MetadataState = {
 /** Returns whether a member with this role holds a replica. */
 export function storesEvents(role: GroupRole): boolean {
   return role !== 'MESSAGING_ONLY'
+}
+
+/** Returns the address at which other nodes reach a node. */
+export function peerAddress({ internalHost, internalPort }: NodeAddress): PeerAddress {
+  return { host: internalHost, port: internalPort }
+}
+
+/** Returns the `peerAddress` of each node, by name. */
+export function peerAddresses(nodes: readonly NodeAddress[]): Record<string, PeerAddress> {
+  return Object.fromEntries(nodes.map(node => [node.name, peerAddress(node)]))
 }

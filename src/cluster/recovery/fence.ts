@@ -1,24 +1,9 @@
-import type { EventStore } from '../../eventstore/index.js'
-import type { Logger } from '../../kernel/index.js'
-import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { MarkerFiles } from '../metadata/marker-files.js'
-import type { ContextRecovery, NodeRecord } from '../metadata/records.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
+import { type ContextRecovery, type NodeRecord, peerAddress } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
 import { type ClusterIdentityRequest, type ClusterIdentityResponse, ClusterRpc } from '../rpc/protocol.js'
-
-export interface FenceOptions {
-  readonly eventStore: EventStore
-  readonly markers: MarkerFiles
-  /** Terminates the process with a fatal error. */
-  readonly exit: (reason: string, error: unknown) => void
-  readonly log: Logger
-  readonly admin: AdminGroup
-  readonly rpc: RpcClient
-  readonly connected: () => readonly string[]
-}
 
 const POLLS_PER_QUERY = 3
 
@@ -34,7 +19,7 @@ export class Fence {
   /** The members that reported being in a different cluster when they were last polled. */
   rivals: readonly string[] = []
 
-  constructor(private readonly options: FenceOptions) {}
+  constructor(private readonly options: ComponentOptions) {}
 
   /** Throws AXONIQ-2307 if the cluster was recovered without this node. Waits at most 2 s for unresponsive peers. */
   async open(): Promise<void> {
@@ -75,8 +60,8 @@ export class Fence {
     if (cluster === undefined) return
     const others = nodes.filter(({ member }) => member !== admin.ownId)
     const responses = await Promise.all(
-      others.map(({ internalHost: host, internalPort: port }) =>
-        rpc.call({ host, port }, ClusterRpc.clusterIdentity, { cluster }).catch(() => undefined)
+      others.map(node =>
+        rpc.call(peerAddress(node), ClusterRpc.clusterIdentity, { cluster }).catch(() => undefined)
       )
     )
     if (admin.metadata.cluster !== cluster) return

@@ -1,9 +1,6 @@
-import type { Consensus } from '../../consensus/index.js'
-import type { EventStore } from '../../eventstore/index.js'
-import { type Clock, formatList } from '../../kernel/index.js'
-import type { RpcClient } from '../../peers/index.js'
+import { formatList } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { findGroup } from '../metadata/members.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ContextRecord, RecoveryDecision, RecoveryRecord } from '../metadata/records.js'
@@ -12,16 +9,9 @@ import type { NodeReports } from '../routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from '../rpc/protocol.js'
 import { type RecoveryPreview, recoveryWarnings } from './preview.js'
 
-export interface QuorumRecoveryOptions {
-  readonly consensus: Pick<Consensus, 'leaderOf' | 'membershipOf'>
-  readonly eventStore: EventStore
-  readonly clock: Clock
-  /** The name of this node. */
-  readonly node: string
-  readonly admin: AdminGroup
+export interface QuorumRecoveryOptions extends ComponentOptions {
   readonly changes: MetadataWriter
   readonly reports: NodeReports
-  readonly rpc: RpcClient
   readonly replicaSummaries: () => readonly ReplicaSummary[]
   /** Reopens this node as a single-node cluster. */
   readonly reopenAlone: (order: RecoveryDecision) => Promise<void>

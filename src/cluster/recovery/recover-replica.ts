@@ -1,14 +1,10 @@
-import type { Consensus, Member, Membership } from '../../consensus/index.js'
-import type { EventStore } from '../../eventstore/index.js'
-import type { Logger } from '../../kernel/index.js'
+import type { Member, Membership } from '../../consensus/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord, ContextRecovery } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
 import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 
-export interface RecoverReplicaOptions {
-  readonly eventStore: EventStore
-  readonly consensus: Pick<Consensus, 'status' | 'observed' | 'stop' | 'forceSingleMember'>
-  readonly log: Logger
+export interface RecoverReplicaOptions extends ComponentOptions {
   readonly orphans: OrphanedReplicas
 }
 

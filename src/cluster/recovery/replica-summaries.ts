@@ -1,12 +1,10 @@
-import type { Consensus } from '../../consensus/index.js'
-import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
+import type { ContextCheckpoint } from '../../eventstore/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord } from '../metadata/records.js'
 import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 import type { ReplicaSummary } from '../rpc/protocol.js'
 
-interface Sources {
-  readonly eventStore: EventStore
-  readonly consensus: Pick<Consensus, 'status'>
+interface Sources extends ComponentOptions {
   readonly orphans: OrphanedReplicas
 }
 

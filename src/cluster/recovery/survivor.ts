@@ -1,8 +1,9 @@
-import type { Consensus, GroupPosition, OpenedGroup } from '../../consensus/index.js'
+import type { OpenedGroup } from '../../consensus/index.js'
 import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
-import { type Logger, reasonOf } from '../../kernel/index.js'
+import { reasonOf } from '../../kernel/index.js'
 import { StorageCorruptionError } from '../../storage/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
+import type { NodeServices } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { asSoleMember, includesSelf, memberIdAt, predatesJournal } from '../metadata/positions.js'
 import {
@@ -11,15 +12,6 @@ import {
   type RecoveryDecision,
   storesEvents
 } from '../metadata/records.js'
-
-export interface SurvivorOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly groups: readonly number[]
-  readonly checkpointer: EventStore['checkpointer']
-  readonly consensus: Pick<Consensus, 'forceSingleMember' | 'recoveredLog'>
-  readonly log: Logger
-}
 
 /** A recovery decision whose `contexts` may be missing, because their tokens are not known yet at startup. */
 export type SurvivorDecision = Omit<RecoveryDecision, 'contexts'> & Partial<RecoveryDecision>
@@ -32,9 +24,11 @@ const START = { index: 0, term: 0 }
  */
 export async function forceSingleNodeCluster(
   lostCluster: string,
-  options: SurvivorOptions
+  groups: readonly number[],
+  services: NodeServices
 ): Promise<boolean> {
-  const { groups, checkpointer, consensus, log } = options
+  const { consensus, log } = services
+  const { checkpointer } = services.eventStore
   const admin = checkpointer.newest(ADMIN_GROUP)
   const { cluster } = (admin?.payload ?? {}) as Partial<MetadataState>
   if (cluster !== lostCluster) {
@@ -56,7 +50,7 @@ export async function forceSingleNodeCluster(
     const hasLog = !isJournalLost && !predatesJournal(position, memberIdAt(admin!.position))
     const hasState = position.index > 0 || includesSelf(position)
     const surviving =
-      !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.forceSingleMember(group, position)
+      !hasLog && hasState ? surviveWithoutLog(group, services) : consensus.forceSingleMember(group, position)
     await surviving.catch((error: unknown) => {
       // A context that is corrupt, or has no events on this node yet, must not block the recovery of the others.
       if (group === ADMIN_GROUP || !(error instanceof StorageCorruptionError)) throw error
@@ -72,14 +66,10 @@ export async function forceSingleNodeCluster(
 /** Completes a cluster recovery: records the new cluster id in `_admin`, and removes all other nodes. */
 export async function assignNewClusterId(
   admin: AdminGroup,
-  {
-    cluster,
-    node,
-    checkpointer,
-    decision
-  }: { cluster: string; decision: SurvivorDecision } & Pick<SurvivorOptions, 'node' | 'checkpointer'>,
-  log: Logger
+  { cluster, decision }: { cluster: string; decision: SurvivorDecision },
+  { eventStore, describe, log }: NodeServices
 ): Promise<void> {
+  const { checkpointer } = eventStore
   const { ownId } = admin
   const before = admin.metadata.contexts.map(({ name }) => name)
   const undesired = undesiredReplicas(admin, checkpointer)
@@ -89,7 +79,7 @@ export async function assignNewClusterId(
       kind: 'continueAlone',
       cluster,
       member: ownId,
-      node,
+      node: describe().name,
       ...copies,
       recovery: { contexts: checkpointedTokens(admin, checkpointer), ...decision }
     })
@@ -108,15 +98,15 @@ export async function assignNewClusterId(
 /** Lists the Raft logs of a running node in the form in which startup would find them. */
 export function listLogs(
   { contexts }: AdminGroup['metadata'],
-  { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'recoveredLog'> }
+  { eventStore, consensus }: NodeServices
 ): OpenedGroup[] {
-  const { corruptContexts: refused, checkpointer, integrity } = eventStore
+  const { corruptContexts, checkpointer, integrity } = eventStore
   // A replica whose log is marked corrupt is never reopened, so its corrupt event files would never be repaired.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
   const corruptions = new Map(
     contexts
-      .filter(({ name, group }) => refused.has(name) && !repairable.has(group))
-      .map(({ name, group }) => [group, refused.get(name)!])
+      .filter(({ name, group }) => corruptContexts.has(name) && !repairable.has(group))
+      .map(({ name, group }) => [group, corruptContexts.get(name)!])
   )
   const groups = new Set([...consensus.groups(), ...checkpointer.positions().keys(), ...corruptions.keys()])
   return [...groups].map(group => ({
@@ -153,11 +143,11 @@ function undesiredReplicas(
 /**
  * Rewrites a checkpoint with this node as the only member. Startup then recovers later events from the event files, as on a single node.
  */
-function surviveWithoutLog(group: number, { node, checkpointer }: SurvivorOptions): Promise<void> {
-  const { position, payload } = checkpointer.newest(group)!
-  const alone = asSoleMember(position as GroupPosition, {
+function surviveWithoutLog(group: number, { eventStore, describe }: NodeServices): Promise<void> {
+  const { position, payload } = eventStore.checkpointer.newest(group)!
+  const alone = asSoleMember(position, {
     id: memberIdAt(position) ?? BOOTSTRAP_MEMBER_ID,
-    node
+    node: describe().name
   })
-  return checkpointer.put(group, { position: alone, payload }, [])
+  return eventStore.checkpointer.put(group, { position: alone, payload }, [])
 }

@@ -9,21 +9,17 @@ import {
   type RepairSources,
   subtractRanges
 } from '../../eventstore/index.js'
-import type { PeerLink } from '../../peers/index.js'
 import { MISSING_FILE, type TokenRange } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { IntegrityReport } from '../rpc/protocol.js'
 import type { RemoteReads } from '../tiering/remote-reads.js'
 import type { ContextName } from '../tiering/replica-view.js'
-import type { RetentionOptions } from '../tiering/retention-options.js'
 import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
-export interface ClusterRepairOptions extends RetentionOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly link: Pick<PeerLink, 'onConnection'>
+export interface ClusterRepairOptions extends ComponentOptions {
   /** Returns the connected nodes that report a replica of a group. */
   readonly runningOn: (group: number) => readonly string[]
   readonly findSummaries: RemoteReads['findSummaries']

@@ -9,8 +9,8 @@ import {
 } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextName } from '../tiering/replica-view.js'
-import type { RetentionOptions } from '../tiering/retention-options.js'
 
 interface SourceName extends ContextName {
   /** An index into the node's spare directories. If absent, the source is the node's replica. */
@@ -136,10 +136,7 @@ export class PeerRecordSource implements RecordSource {
 }
 
 /** Implements the RPCs that `PeerRecordSource` calls. They work without a leader, and even if the replica is closed. */
-export function repairMethods({
-  eventStore,
-  consensus
-}: Pick<RetentionOptions, 'eventStore' | 'consensus'>): GrpcMethod[] {
+export function repairMethods({ eventStore, consensus }: ComponentOptions): GrpcMethod[] {
   const { integrity } = eventStore
   const method = <Request extends SourceName, Response>(
     rpc: RpcMethod<Request, Response>,

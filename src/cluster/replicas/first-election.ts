@@ -1,11 +1,8 @@
-import type { Consensus, Member } from '../../consensus/index.js'
-import type { Clock } from '../../kernel/index.js'
+import type { Member } from '../../consensus/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord } from '../metadata/records.js'
 
-export interface FirstElectionOptions {
-  readonly consensus: Pick<Consensus, 'status' | 'campaign'>
-  readonly clock: Clock
-  readonly isConnected: (node: string) => boolean
+export interface FirstElectionOptions extends ComponentOptions {
   readonly isStopped: () => boolean
 }
 
@@ -20,9 +17,9 @@ const ATTEMPTS_MAX = 20
  */
 export function startFirstElection(record: ContextRecord, self: Member, options: FirstElectionOptions): void {
   const { group, founders = [] } = record
-  const { consensus, clock, isConnected, isStopped } = options
+  const { consensus, clock, connected, isStopped } = options
   const candidates = founders.filter(
-    ({ id, node, role }) => role === 'PRIMARY' && (id === self.id || isConnected(node))
+    ({ id, node, role }) => role === 'PRIMARY' && (id === self.id || connected().includes(node))
   )
   if (candidates[group % candidates.length]?.id !== self.id) return
   const firstTerm = consensus.status(group)?.term

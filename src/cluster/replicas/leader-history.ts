@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { RpcClient } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord } from '../metadata/records.js'
 import { ClusterRpc, type HistoryResponse } from '../rpc/protocol.js'
 
-export interface LeaderHistoryOptions {
-  readonly rpc: RpcClient
+export interface LeaderHistoryOptions extends ComponentOptions {
   readonly leaderOf: (group: number) => string | undefined
 }
 

@@ -1,15 +1,16 @@
 import assert from 'node:assert'
 import type { Member, OpenedGroup } from '../../consensus/index.js'
-import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
-import { type Clock, DelayedTask, KeyedQueue, type Logger, reasonOf, sleep } from '../../kernel/index.js'
-import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { QuarantineReason } from '../../eventstore/index.js'
+import { DelayedTask, KeyedQueue, reasonOf, sleep } from '../../kernel/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { initialMembership } from '../metadata/positions.js'
-import type { ContextRecord } from '../metadata/records.js'
+import { initialMembership, memberIdAt } from '../metadata/positions.js'
+import { type ContextRecord, peerAddress } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
 import { planReplica, type ReplicaAction } from './plan.js'
 import type { PreservedStoreVerifier } from './preserved/store-verifier.js'
+import { isMemberRemoved } from './removal-checker.js'
 import {
   collectReplicaFacts,
   desiredMember,
@@ -19,28 +20,15 @@ import {
 } from './replica-facts.js'
 import { UnclaimedDirectories } from './unclaimed-directories.js'
 
-export interface LocalReplicasOptions extends Pick<ReplicaFactSources, 'isFenced'> {
-  readonly metadata: () => ClusterMetadata
+export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaFactSources, 'isFenced'> {
   /** Returns this node's name in the metadata, or undefined while it has no record or must not act as the recorded member. */
   readonly ownName: () => string | undefined
-  readonly eventStore: EventStore
-  readonly clock: Clock
-  readonly log: Logger
   readonly orphans: OrphanedReplicas
   readonly storeVerifier: Pick<PreservedStoreVerifier, 'isReady' | 'created' | 'retainOnly'>
   /** Completes quorum-loss recovery if this replica is the chosen survivor. Resolves with true if the replica was reopened. */
   readonly recoverReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
-  readonly stopGroup: (group: number) => Promise<void>
-  /**
-   * Like `stopGroup`, for a group that continues on its other members. Makes the log start after the newest checkpoint, as startup does.
-   */
-  readonly resignGroup: (group: number) => Promise<void>
   /** Called after this node has created its replica of a context. */
   readonly created: (record: ContextRecord, member: Member) => void
-  /** Returns this node's member id in a group, or undefined if the group is not running and no checkpoint has the id. */
-  readonly ownIdIn: (group: number) => number | undefined
-  /** Resolves with whether the group has removed this member. */
-  readonly isRemoved: (group: number, id: number) => Promise<boolean>
   /** Called when `failures` has changed. */
   readonly failuresChanged: () => void
 }
@@ -136,7 +124,7 @@ export class LocalReplicas {
 
   /** Scans the checkpoints, logs and directories on this node for replicas, without modifying them. */
   async discover(logs: readonly OpenedGroup[]): Promise<void> {
-    const { eventStore, metadata, ownIdIn, orphans } = this.options
+    const { eventStore, metadata, orphans } = this.options
     const { checkpointer } = eventStore
     const corruptions = new Map(logs.map(({ group, corruption }) => [group, corruption]))
     const groups = new Set([...checkpointer.positions().keys(), ...corruptions.keys()])
@@ -157,7 +145,7 @@ export class LocalReplicas {
       this.#replicas.set(group, {
         context: this.#replicas.get(group)?.context ?? (label && { ...label, group }),
         phase: checkpointer.isBeingRemoved(group) ? 'removing' : 'closed',
-        member: ownIdIn(group) ?? label?.member,
+        member: this.#ownIdIn(group) ?? label?.member,
         corruption: corruptions.get(group)
       })
     }
@@ -212,11 +200,13 @@ export class LocalReplicas {
 
   /** Closes all replicas and retains their data. Call `discover` and `open` to reopen them. */
   async close(): Promise<void> {
-    const { eventStore, stopGroup, metadata } = this.options
+    const { eventStore, consensus, metadata } = this.options
     this.#isOpen = false
     await this.#queue.idle()
     const records = metadata().contexts.filter(({ contextId }) => this.#replicas.has(contextId))
-    await Promise.all(records.map(record => eventStore.closeContext(record, () => stopGroup(record.group))))
+    await Promise.all(
+      records.map(record => eventStore.closeContext(record, () => consensus.stop(record.group)))
+    )
     for (const { contextId } of records) this.#replicas.delete(contextId)
     this.#failures.clear()
   }
@@ -252,6 +242,12 @@ export class LocalReplicas {
 
   #nameOf(id: number): string {
     return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? UNNAMED + id
+  }
+
+  /** Returns this node's member id in a group, or undefined if the group is not running and no checkpoint has the id. */
+  #ownIdIn(group: number): number | undefined {
+    const { consensus, eventStore } = this.options
+    return consensus.membershipOf(group)?.self ?? memberIdAt(eventStore.checkpointer.newest(group)?.position)
   }
 
   #needsConversion(id: number): boolean {
@@ -300,11 +296,8 @@ export class LocalReplicas {
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {
       this.#noteNewId(id)
-      this.#recordFailure(
-        id,
-        { context: name, reason: reasonOf(error), action: this.#plan(id).kind, isDue: false },
-        error
-      )
+      const { kind } = this.#plan(id)
+      this.#recordFailure(id, { context: name, reason: reasonOf(error), action: kind, isDue: false }, error)
     }
   }
 
@@ -315,7 +308,7 @@ export class LocalReplicas {
   #noteNewId(id: number): void {
     const replica = this.#replicas.get(id)
     if (replica?.phase !== 'closed') return
-    const member = this.options.ownIdIn(id) ?? replica.member
+    const member = this.#ownIdIn(id) ?? replica.member
     if (member !== replica.member)
       this.#replicas.set(id, { context: replica.context, phase: 'closed', member })
   }
@@ -396,9 +389,14 @@ export class LocalReplicas {
 
   /** Closes a failed replica. Rejects if it should be reopened, so that reopening waits for the next retry. */
   async #closeFailed(id: number): Promise<undefined> {
-    const { eventStore, resignGroup } = this.options
+    const { eventStore, consensus } = this.options
     const context = this.#contextOf(id)!
-    await eventStore.closeContext(context, () => resignGroup(id))
+    await eventStore.closeContext(context, async () => {
+      await consensus.resign(id)
+      // The I/O error may have struck after a received snapshot was checkpointed but before the log was reset.
+      const newest = eventStore.checkpointer.newest(id)
+      if (newest !== undefined) consensus.checkpointed(id, newest.position)
+    })
     this.#replicas.get(id)!.phase = 'closed'
     if (this.#plan(id).kind === 'open')
       throw new Error(eventStore.unavailable.list('failed').get(context.name))
@@ -406,12 +404,7 @@ export class LocalReplicas {
   }
 
   #markOpen(id: number): void {
-    const context = this.#replicas.get(id)?.context
-    this.#replicas.set(id, {
-      context: this.#contextOf(id) ?? context,
-      phase: 'open',
-      member: this.options.ownIdIn(id)
-    })
+    this.#replicas.set(id, { context: this.#contextOf(id), phase: 'open', member: this.#ownIdIn(id) })
   }
 
   async #remove(id: number, action: ReplicaAction & { readonly reason?: QuarantineReason }): Promise<void> {
@@ -426,12 +419,8 @@ export class LocalReplicas {
     else if (action.kind === 'discardState') await eventStore.removal.discardState(id)
     else if (action.kind === 'quarantine') {
       const others = metadata().nodes.filter(({ name }) => name !== ownName())
-      const peers = others.map(({ internalHost: host, internalPort: port }) => ({ host, port }))
-      await eventStore.removal.quarantineContext(context, {
-        reason: action.reason,
-        member: replica.member,
-        peers
-      })
+      const origin = { reason: action.reason, member: replica.member, peers: others.map(peerAddress) }
+      await eventStore.removal.quarantineContext(context, origin)
     }
     this.#replicas.delete(id)
     if (mayBeUnmounted) this.#unclaimed.watch(context.directory)
@@ -452,13 +441,12 @@ export class LocalReplicas {
    * waiting for this node's next id.
    */
   async #inquire(id: number, replica: TrackedReplica): Promise<void> {
-    const { isRemoved, clock } = this.options
     if (replica.isInquiring) return
     replica.isInquiring = true
     while (!this.#isStopped && this.#replicas.get(id) === replica) {
-      replica.isRemovedByGroup = await isRemoved(id, replica.member!)
+      replica.isRemovedByGroup = await isMemberRemoved(id, replica.member!, this.options)
       if (replica.isRemovedByGroup) return this.reconcile()
-      await sleep(clock, INQUIRY_INTERVAL_MS)
+      await sleep(this.options.clock, INQUIRY_INTERVAL_MS)
     }
   }
 

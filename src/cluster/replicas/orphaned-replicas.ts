@@ -1,24 +1,15 @@
-import type { Consensus, GroupPosition, Member } from '../../consensus/index.js'
-import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
-import type { Logger } from '../../kernel/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
+import type { GroupPosition, Member } from '../../consensus/index.js'
+import type { QuarantineReason } from '../../eventstore/index.js'
 import { asSoleMember, includesSelf, predatesJournal, withMemberId } from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
-
-export interface OrphanedReplicasOptions extends LeaderHistoryOptions {
-  readonly admin: Pick<AdminGroup, 'isJournalLost' | 'ownId'>
-  readonly eventStore: EventStore
-  readonly consensus: Pick<Consensus, 'recoveredLog'>
-  readonly log: Logger
-}
 
 /**
  * Manages replicas whose journal this node has lost. Their state and events reflect only committed entries, so a new member can start from
  * them. They never run under their old member id, because its votes are lost.
  */
 export class OrphanedReplicas {
-  constructor(private readonly options: OrphanedReplicasOptions) {}
+  constructor(private readonly options: LeaderHistoryOptions) {}
 
   /** Returns whether this node's replica of the context is orphaned. */
   has({ group }: ContextRecord): boolean {
@@ -93,6 +84,6 @@ export class OrphanedReplicas {
   }
 
   #positionOf(group: number): GroupPosition | undefined {
-    return this.options.eventStore.checkpointer.newest(group)?.position as GroupPosition | undefined
+    return this.options.eventStore.checkpointer.newest(group)?.position
   }
 }

@@ -8,6 +8,7 @@ import {
   storesEvents
 } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
+import type { OrphanedReplicas } from './orphaned-replicas.js'
 import type { DesiredReplica, LocalReplicaFacts } from './plan.js'
 
 /** The last known definition of a context, from the metadata or from its directory label. */
@@ -35,10 +36,7 @@ export interface ReplicaFactSources {
   readonly node: DesiredReplica['node']
   /** This node's name in the metadata. */
   readonly ownName: string | undefined
-  readonly orphans: {
-    has(record: ContextRecord): boolean
-    isOnlyReplica(record: ContextRecord, desired: readonly Member[]): boolean
-  }
+  readonly orphans: OrphanedReplicas
   readonly eventStore: Pick<EventStore, 'hasFailed'>
   /** Returns whether the replica with this id is fenced, according to the metadata or a peer. */
   readonly isFenced: (context: Pick<KnownContext, 'group' | 'continued'>, id: number | undefined) => boolean

@@ -1,4 +1,3 @@
-import type { Consensus } from '../../consensus/index.js'
 import {
   type CallRoute,
   type ContextGate,
@@ -7,22 +6,16 @@ import {
   unknownContextError
 } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface ContextRouterOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly metadata: () => ClusterMetadata
+export interface ContextRouterOptions extends ComponentOptions {
   /** This node's name in the metadata. After a rename, it remains the old name until the change is recorded. */
   readonly ownName: () => string | undefined
   readonly local: { has(context: string): boolean }
-  readonly eventStore: { hasFailed(context: ContextRecord): boolean }
   readonly reports: NodeReports
-  readonly consensus: Pick<Consensus, 'membershipOf' | 'isStuck'>
-  readonly isConnected: (node: string) => boolean
   /** Whether backup nodes also route messages (`force-connection-to-primary-or-messaging-node=false`). */
   readonly backupsServeMessages: boolean
 }
@@ -76,22 +69,17 @@ export class ContextRouter implements RouteResolver, ContextGate {
   /** Returns whether clients may connect to this node to send and handle the context's messages. */
   servesMessages(record: ContextRecord): boolean {
     const role = this.#roleOf(record)
-    return (
-      role === 'PRIMARY' ||
-      role === 'MESSAGING_ONLY' ||
-      (role !== undefined && this.options.backupsServeMessages)
-    )
+    return role !== undefined && this.#routesMessages(role)
   }
 
   /** Returns the names of all nodes that route the context's messages. */
   messagingNodes(record: ContextRecord): string[] {
-    const serves = (role: string) =>
-      role === 'PRIMARY' || role === 'MESSAGING_ONLY' || this.options.backupsServeMessages
-    return this.options
-      .metadata()
-      .membersOf(record)
-      .filter(({ role }) => serves(role))
-      .map(({ node }) => node)
+    const members = this.options.metadata().membersOf(record)
+    return members.filter(({ role }) => this.#routesMessages(role)).map(({ node }) => node)
+  }
+
+  #routesMessages(role: string): boolean {
+    return role === 'PRIMARY' || role === 'MESSAGING_ONLY' || this.options.backupsServeMessages
   }
 
   /** A departing member may have to remain leader until the others can take over, so it serves events until its removal completes. */
@@ -101,8 +89,8 @@ export class ContextRouter implements RouteResolver, ContextGate {
 
   /** Picks another primary, round-robin. A stuck replica is chosen only if all are stuck and this node has no replica of its own. */
   #otherReplica(record: ContextRecord, isHere: boolean): string | undefined {
-    const { reports, isConnected } = this.options
-    const primaries = reports.primariesOf(record.group).filter(({ node }) => isConnected(node))
+    const { reports, connected } = this.options
+    const primaries = reports.primariesOf(record.group).filter(({ node }) => connected().includes(node))
     const following = primaries.filter(({ isStuck }) => !isStuck)
     const choice = following.length > 0 || isHere ? following : primaries
     return choice[this.#roundRobin++ % Math.max(1, choice.length)]?.node
@@ -120,17 +108,10 @@ export class ContextRouter implements RouteResolver, ContextGate {
    * corruption.
    */
   #isCorruptAndAlone(record: ContextRecord): boolean {
-    if (
-      !this.options.local.has(record.name) ||
-      this.options.consensus.membershipOf(record.group) !== undefined
-    )
-      return false
-    return (
-      this.options
-        .metadata()
-        .membersOf(record)
-        .filter(({ role }) => storesEvents(role)).length === 1
-    )
+    const { local, consensus, metadata } = this.options
+    if (!local.has(record.name) || consensus.membershipOf(record.group) !== undefined) return false
+    const members = metadata().membersOf(record)
+    return members.filter(({ role }) => storesEvents(role)).length === 1
   }
 
   /** Returns whether this node has a complete replica. Until it has been added to the group, it has only some of the events. */

@@ -1,20 +1,11 @@
-import type { Consensus } from '../../consensus/index.js'
-import type { Clock } from '../../kernel/index.js'
-import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface LeadershipTransferOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly consensus: Pick<Consensus, 'transferLeadership'>
+export interface LeadershipTransferOptions extends ComponentOptions {
   readonly reports: NodeReports
-  readonly rpc: RpcClient
-  readonly connected: () => readonly string[]
-  readonly clock: Clock
-  readonly waitForLeaderMs: number
 }
 
 const RETRY_MS = 50

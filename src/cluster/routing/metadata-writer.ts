@@ -1,24 +1,16 @@
-import { type Clock, formatList, sleep } from '../../kernel/index.js'
-import { NodeCallError, type RpcClient } from '../../peers/index.js'
+import { formatList, sleep } from '../../kernel/index.js'
+import { NodeCallError } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { AdminGroup } from '../metadata/admin-group.js'
 import type { MetadataChange } from '../metadata/change.js'
 import { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { findStrandedContext } from '../metadata/first-quorum.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface MetadataWriterOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly admin: AdminGroup
+export interface MetadataWriterOptions extends ComponentOptions {
   readonly reports: NodeReports
-  readonly rpc: RpcClient
-  readonly connected: () => readonly string[]
-  readonly clock: Clock
-  /** How long a change waits for `_admin` to have a leader. */
-  readonly waitForLeaderMs: number
 }
 
 /** How long to wait for this node to apply a committed change. */

@@ -1,15 +1,16 @@
-import { BOOTSTRAP_TERM, type Consensus, type GroupStatus } from '../../consensus/index.js'
-import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
+import { BOOTSTRAP_TERM, type GroupStatus } from '../../consensus/index.js'
+import { DelayedTask, type Timer } from '../../kernel/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { FirstElectionFacts } from '../metadata/first-quorum.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type {
-  ContextFailure,
-  GroupReport,
-  IntegrityReport,
-  NodeReport,
-  PendingStore,
-  ReportResponse,
-  RetentionReport
+import {
+  ClusterRpc,
+  type ContextFailure,
+  type GroupReport,
+  type IntegrityReport,
+  type NodeReport,
+  type PendingStore,
+  type RetentionReport
 } from '../rpc/protocol.js'
 
 /** A follower's replication lag, as seen by its leader. */
@@ -19,28 +20,16 @@ interface FollowerLag {
   readonly behindMs: number
 }
 
-export interface NodeReportsOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly consensus: Pick<Consensus, 'status' | 'groups' | 'leaderOf' | 'isStuck' | 'subscribe'>
-  readonly clock: Clock
-  /** The highest `_admin` feature version that this node supports. */
-  readonly featureVersionMax: number
+export interface NodeReportsOptions extends ComponentOptions {
   /** Returns what a group's pending membership change is waiting for, if this node is its leader. */
   readonly waitsFor: (group: number) => string | undefined
   /** Returns the lag of the other members of a group that this node leads. */
   readonly followers: (status: GroupStatus) => readonly FollowerLag[]
-  /** Returns whether this node rejects writes because its disk is full or nearly full. */
-  readonly isFull: () => boolean
   /** Returns the retention state to report, by group. */
   readonly retention: () => ReadonlyMap<number, RetentionReport>
-  /** Called when a peer reports fewer corrupt events than before. */
-  readonly onPeerRepaired: () => void
   readonly integrity: () => IntegrityReport | undefined
   readonly pendingStores: () => readonly PendingStore[]
   readonly failing: () => readonly ContextFailure[]
-  readonly connected: () => readonly string[]
-  readonly send: (node: string, report: NodeReport) => Promise<ReportResponse>
 }
 
 /** Changes within this window are batched into one report. */
@@ -58,11 +47,8 @@ export const LAG_THRESHOLD_MS = 10_000
  */
 export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
-  readonly #older = new Set<string>()
-  readonly #held = new Map<string, readonly PendingStore[]>()
-  readonly #failing = new Map<string, readonly ContextFailure[]>()
-  readonly #integrity = new Map<string, IntegrityReport | undefined>()
-  readonly #full = new Set<string>()
+  /** The latest report of each connected node. `#reports` indexes its groups. */
+  readonly #latest = new Map<string, NodeReport>()
   /** Connected nodes that report that they are not in a cluster. */
   readonly #empty = new Set<string>()
   readonly #waiting = new Set<() => void>()
@@ -124,17 +110,12 @@ export class NodeReports {
 
   /** Describes what a group's pending membership change is waiting for, according to any node. */
   waitsFor(group: number): string | undefined {
-    const holder = [this.options.node, ...this.#held.keys()].find(
+    const holder = [this.options.node, ...this.#latest.keys()].find(
       node => this.pendingStore(node, group)?.remedy
     )
     if (holder !== undefined) return `${holder}, whose preserved event store was rejected`
-    const own = this.options.waitsFor(group)
-    if (own !== undefined) return own
-    for (const groups of this.#reports.values()) {
-      const text = groups.get(group)?.waitsFor
-      if (text !== undefined) return text
-    }
-    return undefined
+    const reported = [...this.#reports.values()].flatMap(groups => groups.get(group)?.waitsFor ?? [])
+    return this.options.waitsFor(group) ?? reported[0]
   }
 
   /** Returns a node's latest report by group, or undefined if it has sent none since it connected. */
@@ -148,21 +129,23 @@ export class NodeReports {
   }
 
   pendingStore(node: string, group: number): PendingStore | undefined {
-    const held = node === this.options.node ? this.options.pendingStores() : this.#held.get(node)
+    const held = node === this.options.node ? this.options.pendingStores() : this.#latest.get(node)?.held
     return held?.find(store => store.group === group)
   }
 
   /** Returns the work that is failing on a node. */
   failingOn(node: string): readonly ContextFailure[] {
-    return node === this.options.node ? this.options.failing() : (this.#failing.get(node) ?? [])
+    return node === this.options.node ? this.options.failing() : (this.#latest.get(node)?.failing ?? [])
   }
 
   integrityOf(node: string): IntegrityReport | undefined {
-    return node === this.options.node ? this.options.integrity() : this.#integrity.get(node)
+    return node === this.options.node ? this.options.integrity() : this.#latest.get(node)?.integrity
   }
 
+  /** Returns whether a node rejects writes because its disk is full or nearly full. */
   isFull(node: string): boolean {
-    return node === this.options.node ? this.options.isFull() : this.#full.has(node)
+    if (node === this.options.node) return this.options.eventStore.lowDiskSpaceReason !== undefined
+    return this.#latest.get(node)?.isFull === true
   }
 
   /** Returns whether a node is connected but reports that it is not in a cluster, which means that it has lost its data. */
@@ -172,36 +155,24 @@ export class NodeReports {
 
   /** Returns whether a connected node supports only a lower `_admin` feature version than this node. */
   isOlder(node: string): boolean {
-    return this.#older.has(node)
+    const report = this.#latest.get(node)
+    return report !== undefined && (report.rulesMax ?? 1) < this.options.admin.featureVersionMax
   }
 
   /** Stores a report received from a peer. */
-  receive(
-    node: string,
-    { groups, isFull, rulesMax = 1, held = [], failing = [], integrity, lacksReport }: NodeReport
-  ): void {
-    this.#failing.set(node, failing)
-    if (countCorruptEvents(integrity) < countCorruptEvents(this.#integrity.get(node)))
-      this.options.onPeerRepaired()
-    this.#integrity.set(node, integrity)
-    if (lacksReport) this.#sent.delete(node)
-    this.#held.set(node, held)
-    if (rulesMax < this.options.featureVersionMax) this.#older.add(node)
-    else this.#older.delete(node)
-    this.#reports.set(node, new Map(groups.map(report => [report.group, report])))
-    if (isFull) this.#full.add(node)
-    else this.#full.delete(node)
+  receive(node: string, report: NodeReport): void {
+    if (countCorruptEvents(report.integrity) < countCorruptEvents(this.#latest.get(node)?.integrity))
+      this.options.eventStore.integrity.repairer.retryNow()
+    if (report.lacksReport) this.#sent.delete(node)
+    this.#latest.set(node, report)
+    this.#reports.set(node, new Map(report.groups.map(one => [one.group, one])))
     this.#wake()
   }
 
   /** Discards the last report of a node that has disconnected. */
   forget(node: string): void {
     this.#sent.delete(node)
-    this.#older.delete(node)
-    this.#full.delete(node)
-    this.#held.delete(node)
-    this.#failing.delete(node)
-    this.#integrity.delete(node)
+    this.#latest.delete(node)
     this.#empty.delete(node)
     if (this.#reports.delete(node)) this.#wake()
   }
@@ -250,14 +221,14 @@ export class NodeReports {
 
   #sendReports(): void {
     if (this.#nextReport.isStopped) return
-    const { connected, isFull, featureVersionMax } = this.options
+    const { connected, admin } = this.options
     const report: NodeReport = {
       groups: this.#own(),
-      rulesMax: featureVersionMax,
+      rulesMax: admin.featureVersionMax,
       held: this.options.pendingStores(),
       failing: this.options.failing(),
       integrity: this.options.integrity(),
-      ...(isFull() && { isFull: true })
+      ...(this.isFull(this.options.node) && { isFull: true })
     }
     const text = JSON.stringify(report)
     if (text !== this.#ownText) this.#wake()
@@ -279,7 +250,7 @@ export class NodeReports {
 
   async #send(node: string, report: NodeReport): Promise<void> {
     try {
-      const { isMember } = await this.options.send(node, report)
+      const { isMember } = await this.options.rpc.call(node, ClusterRpc.report, report)
       if (isMember !== false) this.#empty.delete(node)
       else {
         this.#empty.add(node)

@@ -1,6 +1,7 @@
 import { SingleFlight } from '../../kernel/index.js'
 import { defineRpc, rpcHandler } from '../../peers/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import {
   agreedOffset,
   type ClockOffset,
@@ -8,7 +9,6 @@ import {
   describeClocks,
   hasJumped
 } from './clock-quorum.js'
-import type { RetentionOptions } from './retention-options.js'
 
 /** The current time according to a majority of the nodes' clocks. */
 export interface AgreedTime {
@@ -47,12 +47,7 @@ export class ClusterClock {
   readonly #reading = new SingleFlight()
   #outliers = ''
 
-  constructor(
-    private readonly options: Pick<
-      RetentionOptions,
-      'node' | 'metadata' | 'connected' | 'rpc' | 'clock' | 'log'
-    >
-  ) {
+  constructor(private readonly options: ComponentOptions) {
     this.method = rpcHandler(TIME, () => options.clock.now())
   }
 

@@ -1,10 +1,10 @@
 import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { DELETED_EVENTS, type RetentionPolicy } from '../metadata/context-properties.js'
 import type { ClusterClock } from './cluster-clock.js'
 import { type DeletionStep, planDeletion, stabilityWindowMs } from './deletion-plan.js'
 import type { ReplicaView } from './replica-view.js'
-import type { RetentionOptions } from './retention-options.js'
 
 /** Limits the steps per round, so that one context cannot starve the others. */
 const STEPS_MAX = 64
@@ -37,7 +37,7 @@ export class DeletionRound {
   #hasMarked = false
 
   constructor(
-    private readonly options: RetentionOptions,
+    private readonly options: ComponentOptions,
     private readonly input: DeletionInput
   ) {
     this.#retentionMs = input.policy.deletes ? input.policy.retentionMs : Number.POSITIVE_INFINITY

@@ -1,10 +1,10 @@
 import type { Member } from '../../consensus/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { countOldEvents, departingMembers, mayHoldLastCopy } from './inventory.js'
 import { ReplicaRpc } from './replica-rpc.js'
 import { ReplicaView } from './replica-view.js'
-import type { RetentionOptions } from './retention-options.js'
 
 interface Inquiry {
   readonly revision: number
@@ -22,7 +22,7 @@ export class LastCopyGuard {
   /** The result of the last query, by store. */
   readonly #oldEventsHeld = new WeakMap<object, number>()
 
-  constructor(private readonly options: RetentionOptions) {}
+  constructor(private readonly options: ComponentOptions) {}
 
   /**
    * Returns the departing members that must stay for now. Never blocks: without a recent response from the members, it returns all of them.

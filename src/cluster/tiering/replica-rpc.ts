@@ -4,9 +4,9 @@ import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/in
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ReplicaInventory } from './inventory.js'
 import { type ContextName, ReplicaView } from './replica-view.js'
-import type { RetentionOptions } from './retention-options.js'
 
 interface ReadRequest extends ContextName {
   readonly summary: SegmentSummary
@@ -51,7 +51,7 @@ export const ReplicaRpc = {
 }
 
 /** Implements the methods of `ReplicaRpc`. */
-export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
+export function replicaMethods(options: ComponentOptions): GrpcMethod[] {
   return [
     method(ReplicaRpc.read, async request => {
       const { name, summary, position, length } = request
@@ -110,7 +110,7 @@ async function summaryFor(
  * Throws if the event volume may be unmounted. An empty context opens even on a bare mount point, and mounting the volume would hide the
  * offloaded events.
  */
-async function requireVolume({ metadata, eventStore }: RetentionOptions): Promise<void> {
+async function requireVolume({ metadata, eventStore }: ComponentOptions): Promise<void> {
   for (const name of eventStore.corruptContexts.keys()) {
     const record = metadata().find(name)
     if (record !== undefined && (await eventStore.lacksDirectory(record)))
@@ -118,7 +118,7 @@ async function requireVolume({ metadata, eventStore }: RetentionOptions): Promis
   }
 }
 
-function runningReplica(options: RetentionOptions, context: ContextName): ReplicaView {
+function runningReplica(options: ComponentOptions, context: ContextName): ReplicaView {
   const replica = ReplicaView.of(options, context)
   if (replica === undefined) throw new Error('the context is not running there')
   return replica

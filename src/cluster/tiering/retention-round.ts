@@ -1,10 +1,10 @@
 import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
+import type { ComponentOptions } from '../metadata/component-options.js'
 import type { RetentionPolicy } from '../metadata/context-properties.js'
 import { ReplicaRpc } from './replica-rpc.js'
 import type { ReplicaView } from './replica-view.js'
-import type { RetentionOptions } from './retention-options.js'
 
 /** Limits the segments offloaded or fetched per round, so that one context cannot starve the others. */
 const SEGMENTS_MAX = 64
@@ -15,7 +15,7 @@ const SEGMENTS_MAX = 64
  */
 export class RetentionRound {
   constructor(
-    private readonly options: RetentionOptions,
+    private readonly options: ComponentOptions,
     private readonly replica: ReplicaView
   ) {}
 

@@ -1,18 +1,14 @@
 import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
-import { type Clock, reasonOf, sleep } from '../../../kernel/index.js'
+import { reasonOf, sleep } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { InitialStore } from '../../metadata/change.js'
-import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../../metadata/component-options.js'
 import type { PreservedContext } from '../../metadata/records.js'
 import type { PreservedStoreInfo, PreservedStoreRequest, PreservedStoreResponse } from '../../rpc/protocol.js'
 
-export interface InitialStoreSelectorOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly metadata: () => ClusterMetadata
+export interface InitialStoreSelectorOptions
+  extends Pick<ComponentOptions, 'node' | 'metadata' | 'connected' | 'clock'> {
   readonly query: (node: string, request: PreservedStoreRequest) => Promise<PreservedStoreResponse>
-  readonly connected: () => readonly string[]
-  readonly clock: Clock
 }
 
 type Stores = ReadonlyMap<string, PreservedStoreInfo | undefined>

@@ -1,4 +1,4 @@
-import { BACKUP_CONTEXT_ID, type EventStore, type Sequencer } from '../../../eventstore/index.js'
+import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
 import {
   findStamp,
   OfflineSegments,
@@ -6,6 +6,7 @@ import {
   StorageCorruptionError
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import type { ComponentOptions } from '../../metadata/component-options.js'
 import type {
   HistoryRequest,
   HistoryResponse,
@@ -13,9 +14,7 @@ import type {
   PreservedStoreResponse
 } from '../../rpc/protocol.js'
 
-export interface StoreQueryHandlerOptions {
-  readonly eventStore: EventStore
-  readonly sequencer: Sequencer
+export interface StoreQueryHandlerOptions extends ComponentOptions {
   /** Returns whether this node has applied the deletion of the context with this id, and has finished preserving its replica. */
   readonly hasPreserved: (contextId: number) => boolean
 }

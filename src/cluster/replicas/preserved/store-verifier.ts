@@ -1,11 +1,6 @@
 import type { Member } from '../../../consensus/index.js'
-import {
-  BACKUP_CONTEXT_ID,
-  type ContextDefinition,
-  type EventStore,
-  type LastEvent
-} from '../../../eventstore/index.js'
-import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { BACKUP_CONTEXT_ID, type ContextDefinition, type LastEvent } from '../../../eventstore/index.js'
+import { reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
 import { asSoleMember } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
@@ -13,11 +8,8 @@ import type { PendingStore } from '../../rpc/protocol.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from '../leader-history.js'
 
 export interface PreservedStoreVerifierOptions extends LeaderHistoryOptions {
-  readonly eventStore: EventStore
   /** Triggers a reconciliation, which calls `isReady` again for the missing contexts. */
   readonly reconcile: () => void
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 interface Check {

@@ -1,12 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Consensus, Member } from '../../../consensus/index.js'
-import {
-  appendAwareThrottle,
-  type ContextStore,
-  type EventStore,
-  findPlaceholderTokens,
-  type Sequencer
-} from '../../../eventstore/index.js'
+import type { Member } from '../../../consensus/index.js'
+import { appendAwareThrottle, type ContextStore, findPlaceholderTokens } from '../../../eventstore/index.js'
 import { Mutex, reasonOf } from '../../../kernel/index.js'
 import {
   findStamp,
@@ -14,17 +8,10 @@ import {
   StorageCorruptionError,
   type TransactionRecord
 } from '../../../storage/index.js'
-import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../../metadata/component-options.js'
 import { ADMIN_GROUP } from '../../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../../metadata/records.js'
 import type { AttestRequest, AttestResponse } from '../../rpc/protocol.js'
-
-export interface AttesterOptions {
-  readonly metadata: () => ClusterMetadata
-  readonly eventStore: EventStore
-  readonly sequencer: Sequencer
-  readonly consensus: Pick<Consensus, 'membershipOf'>
-}
 
 /** Two attestations let the data survive one more disk failure right after a purge. */
 const ATTESTATIONS_MAX = 2
@@ -45,7 +32,7 @@ export class Attester {
   /** The queue is bounded, because each peer sends one request at a time. */
   readonly #mutex = new Mutex()
 
-  constructor(private readonly options: AttesterOptions) {}
+  constructor(private readonly options: ComponentOptions) {}
 
   /** Verifies the requested range. If this node cannot attest it, resolves with the reason rather than rejecting. */
   async attest(request: AttestRequest): Promise<AttestResponse> {

@@ -1,37 +1,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
-import type {
-  EventStore,
-  QuarantinedEvents,
-  QuarantinedRange,
-  QuarantineEntry
-} from '../../../eventstore/index.js'
-import {
-  type Clock,
-  DelayedTask,
-  formatAddress,
-  type Logger,
-  Mutex,
-  reasonOf
-} from '../../../kernel/index.js'
+import type { QuarantinedEvents, QuarantinedRange, QuarantineEntry } from '../../../eventstore/index.js'
+import { DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
 import { type Evidence, StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
+import type { ComponentOptions } from '../../metadata/component-options.js'
 import { checkName } from '../../metadata/names.js'
 import type { AttestRequest, AttestResponse, ContextFailure } from '../../rpc/protocol.js'
 import { archivingMembers } from './attester.js'
 
-export interface QuarantineManagerOptions {
-  /** The name of this node. */
-  readonly node: string
-  readonly metadata: () => ClusterMetadata
-  readonly connected: () => readonly string[]
-  readonly eventStore: EventStore
+export interface QuarantineManagerOptions extends ComponentOptions {
   /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
   readonly attest: (node: string | PeerAddress, request: AttestRequest) => Promise<AttestResponse>
-  readonly clock: Clock
-  readonly log: Logger
 }
 
 interface EntryState {

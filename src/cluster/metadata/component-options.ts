@@ -1,0 +1,41 @@
+import type { Consensus } from '../../consensus/index.js'
+import type { EventStore, Sequencer } from '../../eventstore/index.js'
+import type { Clock, Logger } from '../../kernel/index.js'
+import type { PeerLink, RpcClient } from '../../peers/index.js'
+import type { AdminGroup } from './admin-group.js'
+import type { ClusterMetadata } from './cluster-metadata.js'
+import type { MarkerFiles } from './marker-files.js'
+import type { NodeDescription } from './records.js'
+
+/** The services and settings that the rest of the server provides to the cluster components. */
+export interface NodeServices {
+  /** Returns this node's current description. Ports assigned by the operating system are known only after startup. */
+  readonly describe: () => NodeDescription
+  readonly eventStore: EventStore
+  readonly sequencer: Sequencer
+  readonly consensus: Consensus
+  readonly link: PeerLink
+  readonly markers: MarkerFiles
+  readonly clock: Clock
+  readonly log: Logger
+  /** Generates the id of a new cluster. */
+  readonly randomId: () => string
+  /** Resolves a host name, and rejects if the lookup fails. */
+  readonly resolve: (host: string) => Promise<unknown>
+  /** Terminates the process with a fatal error. */
+  readonly exit: (reason: string, error: unknown) => void
+  /** How long a change or a leadership transfer waits for a leader (`replication.wait-for-leader-timeout`). */
+  readonly waitForLeaderMs: number
+}
+
+/** What every cluster component is created with: the node's services, the cluster metadata, and a way to call the other nodes. */
+export interface ComponentOptions extends NodeServices {
+  /** The name of this node. */
+  readonly node: string
+  readonly admin: AdminGroup
+  /** Returns the current `admin.metadata`. */
+  readonly metadata: () => ClusterMetadata
+  readonly rpc: RpcClient
+  /** Returns the names of the nodes that this node is connected to. */
+  readonly connected: () => readonly string[]
+}
