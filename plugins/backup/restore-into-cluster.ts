@@ -16,7 +16,7 @@ export async function restoreIntoCluster(
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!
     checkName(name)
-    const location = { fs, directory: files.contextDirectories.restoreTarget(name), suffix: files.suffix }
+    const location = { fs, directory: files.contextDirectories.restoreTarget(name), suffix: target.suffix }
     const dcb = contexts.find(({ group }) => group === saved.group)?.dcb === true
     return { name, dcb, saved, location, store: new PreservedState(location) }
   })

@@ -8,7 +8,6 @@ import {
 import { type GroupCheckpoint, StateImport } from '../../src/eventstore/index.js'
 import type { KeyValueStore } from '../../src/storage/index.js'
 import { writeFile } from './files.js'
-import type { NodeDirectories } from './node-directories.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
 export interface NewClusterOptions extends RestoreOptions {
@@ -22,73 +21,64 @@ export interface NewClusterOptions extends RestoreOptions {
   readonly randomId: () => string
 }
 
-/** Restores a backup into the empty directories of a node, which becomes the only member of a new cluster. */
-export class Restore {
-  readonly #directories: NodeDirectories
-  readonly #files: RestoredFiles
-  readonly #import: StateImport
-
-  constructor(private readonly options: NewClusterOptions) {
-    this.#directories = options.target.directories
-    this.#files = new RestoredFiles(options)
-    this.#import = new StateImport(options.store)
-  }
-
-  /** Runs the restore. Throws before writing anything if the node already has data or a backup file is corrupt. */
-  async run(): Promise<void> {
-    const { manifest, names, fs, store, node, randomId } = this.options
-    const { restoringFile } = this.#directories
-    const configuration = new BackedUpMetadata(manifest.admin).toSingleNode({
-      cluster: randomId(),
-      node,
-      names
-    })
-    await this.#rejectExistingData()
-    await this.#files.verify()
-    try {
-      await this.#import.open()
-      await fs.createDirectory(dirname(restoringFile))
-      await writeFile(fs, restoringFile, [])
-      await fs.syncDirectory(dirname(restoringFile))
-      const groups = new Map<number, GroupCheckpoint>()
-      groups.set(ADMIN_GROUP, {
-        position: toSingleNodePosition(manifest.admin.position, node.name),
-        payload: configuration
-      })
-      for (const { group, contextId, directory } of configuration.contexts) {
-        const saved = this.#files.contexts.find(context => context.group === group)!
-        await this.#files.copyEvents(saved, await this.#files.contextDirectories.resolve(directory))
-        for await (const items of this.#files.keys(saved)) await this.#import.addKeys(contextId, items)
-        const summaries = saved.segments.map(({ summary }) => summary)
-        await this.#import.addSegments(
-          contextId,
-          summaries.filter(({ segment }) => segment < saved.checkpoint.segments.segment)
-        )
-        groups.set(group, {
-          position: toSingleNodePosition(saved.position, node.name),
-          payload: saved.checkpoint
-        })
-      }
-      await this.#import.finish(groups)
-    } finally {
-      await store.close()
-    }
-    await fs.remove(restoringFile)
+/**
+ * Restores a backup into the empty directories of a node, which becomes the only member of a new cluster. Throws before writing anything if
+ * the node already has data or a backup file is corrupt.
+ */
+export async function restoreAsNewCluster(options: NewClusterOptions): Promise<void> {
+  const { manifest, names, fs, store, node, randomId } = options
+  const { restoringFile } = options.target.directories
+  const files = new RestoredFiles(options)
+  const stateImport = new StateImport(store)
+  const configuration = new BackedUpMetadata(manifest.admin).toSingleNode({
+    cluster: randomId(),
+    node,
+    names
+  })
+  await rejectExistingData(options, files)
+  await files.verify()
+  try {
+    await stateImport.open()
+    await fs.createDirectory(dirname(restoringFile))
+    await writeFile(fs, restoringFile, [])
     await fs.syncDirectory(dirname(restoringFile))
-  }
-
-  async #rejectExistingData(): Promise<void> {
-    const { events, state, journal } = this.#directories
-    // A freshly formatted volume contains lost+found, which only root can read.
-    const list = async (directory: string) =>
-      (await this.options.fs.list(directory)).filter(name => name !== 'lost+found')
-    const used: string[] = []
-    for (const directory of [state, journal]) if ((await list(directory)).length > 0) used.push(directory)
-    for (const name of await list(events))
-      if (await this.#files.contextDirectories.holdsEvents(join(events, name))) used.push(join(events, name))
-    if (used.length > 0)
-      throw new Error(
-        `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data aside. To add a context to the existing cluster, use --into-cluster`
+    const groups = new Map<number, GroupCheckpoint>()
+    groups.set(ADMIN_GROUP, {
+      position: toSingleNodePosition(manifest.admin.position, node.name),
+      payload: configuration
+    })
+    for (const { group, contextId, directory } of configuration.contexts) {
+      const saved = files.contexts.find(context => context.group === group)!
+      await files.copyEvents(saved, await files.contextDirectories.resolve(directory))
+      for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
+      const summaries = saved.segments.map(({ summary }) => summary)
+      await stateImport.addSegments(
+        contextId,
+        summaries.filter(({ segment }) => segment < saved.checkpoint.segments.segment)
       )
+      groups.set(group, {
+        position: toSingleNodePosition(saved.position, node.name),
+        payload: saved.checkpoint
+      })
+    }
+    await stateImport.finish(groups)
+  } finally {
+    await store.close()
   }
+  await fs.remove(restoringFile)
+  await fs.syncDirectory(dirname(restoringFile))
+}
+
+async function rejectExistingData({ fs, target }: RestoreOptions, files: RestoredFiles): Promise<void> {
+  const { events, state, journal } = target.directories
+  // A freshly formatted volume contains lost+found, which only root can read.
+  const list = async (directory: string) => (await fs.list(directory)).filter(name => name !== 'lost+found')
+  const used: string[] = []
+  for (const directory of [state, journal]) if ((await list(directory)).length > 0) used.push(directory)
+  for (const name of await list(events))
+    if (await files.contextDirectories.holdsEvents(join(events, name))) used.push(join(events, name))
+  if (used.length > 0)
+    throw new Error(
+      `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data aside. To add a context to the existing cluster, use --into-cluster`
+    )
 }

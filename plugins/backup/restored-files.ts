@@ -30,17 +30,15 @@ export interface RestoreTarget {
 export class RestoredFiles {
   readonly contexts: readonly SavedContext[]
   readonly contextDirectories: ContextDirectories
-  readonly suffix: string
 
   constructor(private readonly options: RestoreOptions) {
     const { fs, target, manifest, names } = options
     const { events, state, journal } = target.directories
-    this.suffix = target.suffix
     const usedPaths = [...target.usedPaths, state, journal]
     this.contextDirectories = new ContextDirectories({
       fs,
       directory: events,
-      suffix: this.suffix,
+      suffix: target.suffix,
       usedPaths
     })
     this.contexts = manifest.contexts.filter(({ name }) => names.has(name))
@@ -64,11 +62,9 @@ export class RestoredFiles {
     const { fs, directory } = this.options
     await fs.createDirectory(destination)
     for (const file of segments) {
-      const target = join(destination, segmentFileName(file.summary.segment, this.suffix))
-      checkUnchanged(
-        file,
-        await writeFile(fs, target, readChunks(fs, join(directory, file.path), file.bytes))
-      )
+      const target = join(destination, segmentFileName(file.summary.segment, this.options.target.suffix))
+      const chunks = readChunks(fs, join(directory, file.path), file.bytes)
+      checkUnchanged(file, await writeFile(fs, target, chunks))
     }
     await fs.syncDirectory(destination)
   }

@@ -56,7 +56,9 @@ export class ScriptBackups {
    * `allowStale` is false.
    */
   async create(allowStale: boolean): Promise<string> {
-    const { report } = await this.#createNext()
+    // Wait for a running backup instead of joining it, because it may lack data that was acknowledged after it started.
+    await this.#creation.current?.catch(() => {})
+    const { report } = await this.#joinOrCreate()
     rejectGaps(report, report.gaps, allowStale)
     return report.folder
   }
@@ -108,12 +110,6 @@ export class ScriptBackups {
       session = await this.#joinOrCreate()
     session.lists.add(list)
     return session
-  }
-
-  /** Waits for a running backup instead of joining it, because it may lack data that was acknowledged after it started. */
-  async #createNext(): Promise<Session> {
-    await this.#creation.current?.catch(() => {})
-    return this.#joinOrCreate()
   }
 
   #joinOrCreate(): Promise<Session> {

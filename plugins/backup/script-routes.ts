@@ -36,18 +36,12 @@ const LastSegment = Type.Integer({
   default: -1
 })
 
+type FileQuery = { readonly context: string; readonly type: string; readonly allowStale: boolean }
+
 /** Returns the backup routes of Axon Server, which existing backup scripts use. */
 export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
   /** `route` identifies the calling route, so that each of the two can list the same backup once. */
-  const listFiles = async (
-    route: string,
-    {
-      context,
-      type,
-      after,
-      allowStale
-    }: { context: string; type: string; after: number; allowStale: boolean }
-  ) => {
+  const listFiles = async (route: string, after: number, { context, type, allowStale }: FileQuery) => {
     const { directory, saved } = await backups.context(context, {
       list: listId(route, context, type),
       allowStale
@@ -93,7 +87,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
       }),
       responses: PATHS,
       handle: async ({ query }) => ({
-        json: (await listFiles('filenames', { ...query, after: query.lastSegmentBackedUp })).filenames
+        json: (await listFiles('filenames', query.lastSegmentBackedUp, query)).filenames
       })
     }),
     defineRoute({
@@ -111,8 +105,11 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
           schema: Type.Object({ lastClosedSegment: Type.Int64(), filenames: Paths })
         }
       },
-      handle: async ({ query: { targetContext: context, lastClosedSegmentBackedUp: after, ...query } }) => ({
-        json: await listFiles('eventstore', { ...query, context, after })
+      handle: async ({ query }) => ({
+        json: await listFiles('eventstore', query.lastClosedSegmentBackedUp, {
+          ...query,
+          context: query.targetContext
+        })
       })
     }),
     defineRoute({

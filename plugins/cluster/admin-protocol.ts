@@ -17,11 +17,8 @@ export function changeMethod(
 }
 
 /** Returns the options for a cluster-wide method. The connection's context is irrelevant to it, and may not exist yet. */
-export function clusterWide(operation: Operation): {
-  readonly anyContext: true
-  readonly operation: Operation
-} {
-  return { anyContext: true, operation }
+export function clusterWide(operation: Operation) {
+  return { anyContext: true, operation } as const
 }
 
 /** Role names, by their protobuf enum value. */

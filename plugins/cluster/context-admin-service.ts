@@ -7,9 +7,10 @@ import {
   UpdateContextPropertiesRequest
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 import { changeMethod, clusterWide, toGroupOverview } from './admin-protocol.js'
 import { ContextUpdates } from './context-updates.js'
+import { findContext } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 
@@ -45,9 +46,7 @@ export function contextAdminService(administration: Administration): GrpcService
         (request, { rights }) => {
           const { name } = decodeMessage(GetContextRequest, request)
           rights.check(name)
-          const found = administration.contexts().find(({ context }) => context === name)
-          if (found === undefined) throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
-          return contextMessage(administration, found)
+          return contextMessage(administration, findContext(administration, name))
         },
         clusterWide('AUTHENTICATED')
       ),

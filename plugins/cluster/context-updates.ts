@@ -29,7 +29,7 @@ export class ContextUpdates {
 
   /** Completes all subscriptions at shutdown. Clients then resubscribe on other nodes. */
   end(): void {
-    for (const subscriber of this.#subscribers) subscriber.end()
+    for (const subscriber of this.#subscribers) subscriber.call.end()
     this.#subscribers.clear()
   }
 }
@@ -44,7 +44,7 @@ class Subscriber {
   #seen: ReadonlyMap<string, string>
 
   constructor(
-    private readonly call: StreamCall,
+    readonly call: StreamCall,
     all: ReadonlyMap<string, string>
   ) {
     this.#seen = this.#visible(all)
@@ -65,10 +65,6 @@ class Subscriber {
       if (!seen.has(name)) this.#send(name, ContextUpdateType.CREATED)
       else if (seen.get(name) !== description) this.#send(name, ContextUpdateType.UPDATED)
     }
-  }
-
-  end(): void {
-    this.call.end()
   }
 
   #visible(contexts: ReadonlyMap<string, string>): ReadonlyMap<string, string> {

@@ -3,6 +3,7 @@ import {
   autocluster,
   type BootstrapGuard,
   type ClusterAdministration,
+  DEFAULT_INTERNAL_PORT,
   type FormationStatus,
   type NodeDescription,
   type ParsedTemplate,
@@ -13,7 +14,6 @@ import type { PeerAddress } from '../../src/peers/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 
 const PREFIX = 'axoniq.axonserver'
-const INTERNAL_PORT = 8224
 const DEFAULT_CONTEXT = 'default'
 
 export interface FormationOptions {
@@ -42,10 +42,9 @@ export async function startFormation(
     throw new Error(
       `${PREFIX}.standalone${isDcb ? '-dcb' : ''} and ${PREFIX}.autocluster.first are both set, but a standalone node cannot join other nodes. Remove one of them`
     )
-  guard.onDiscarded = () =>
-    void startFormation(administration, formation).catch((error: unknown) =>
-      log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
-    )
+  const logFailure = (error: unknown) =>
+    log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
+  guard.onDiscarded = () => void startFormation(administration, formation).catch(logFailure)
   if (administration.isInitialised) return
   if (hasLeft) {
     log.info('this node was removed from its cluster, and will not join one until it is registered again')
@@ -85,26 +84,19 @@ export async function startFormation(
     }
   }
   // Do not block startup: other nodes may start later, and their names may not resolve until this node is ready.
-  autocluster(options).catch((error: unknown) =>
-    log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
-  )
+  autocluster(options).catch(logFailure)
 }
 
 function parsePeerAddress(text: string): PeerAddress {
-  return { host: text, port: INTERNAL_PORT, ...parseAddress(text) }
+  return { host: text, port: DEFAULT_INTERNAL_PORT, ...parseAddress(text) }
 }
 
 /**
  * Reads the cluster template, and throws if it is invalid. Returns undefined if there is none, with a warning if the operator seems to
  * expect one.
  */
-async function findTemplate({
-  settings,
-  fs,
-  own,
-  wait,
-  log
-}: FormationOptions): Promise<ParsedTemplate | undefined> {
+async function findTemplate(formation: FormationOptions): Promise<ParsedTemplate | undefined> {
+  const { settings, fs, own, wait, log } = formation
   const property = `${PREFIX}.clustertemplate.path`
   const file = settings.string(property)!
   const exists = await fs.exists(file)

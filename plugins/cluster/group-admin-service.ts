@@ -1,4 +1,4 @@
-import type { Administration } from '../../src/cluster/index.js'
+import type { Administration, GroupInfo } from '../../src/cluster/index.js'
 import {
   CreateReplicationGroupRequest,
   DeleteReplicationGroupRequest,
@@ -9,8 +9,9 @@ import {
   ReplicationGroupOverview
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 import { changeMethod, clusterWide, roleName, toGroupOverview } from './admin-protocol.js'
+import { findGroup } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
 
@@ -20,6 +21,8 @@ export function groupAdminService(administration: Administration): GrpcService {
     changeMethod(`${SERVICE}/${method}`, operation, run)
   const list = (method: string, operation: Operation, messages: () => Buffer[]) =>
     listMethod(`${SERVICE}/${method}`, async () => messages(), clusterWide(operation))
+  const groupMessage = (group: GroupInfo) =>
+    encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group))
   return {
     methods: [
       change('CreateReplicationGroup', 'CREATE_REPLICATION_GROUP', request => {
@@ -41,18 +44,13 @@ export function groupAdminService(administration: Administration): GrpcService {
       }),
       list('GetNodes', 'LIST_NODES', () => nodeMessages(administration)),
       list('GetReplicationGroups', 'LIST_REPLICATION_GROUPS', () =>
-        administration
-          .groups()
-          .map(group => encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group)))
+        administration.groups().map(groupMessage)
       ),
       unaryMethod(
         `${SERVICE}/GetReplicationGroup`,
         request => {
           const { name } = decodeMessage(GetReplicationGroupRequest, request)
-          const group = administration.groups().find(group => group.name === name)
-          if (group === undefined)
-            throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
-          return encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group))
+          return groupMessage(findGroup(administration, name))
         },
         clusterWide('LIST_REPLICATION_GROUPS')
       )

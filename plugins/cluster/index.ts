@@ -119,18 +119,14 @@ export default definePlugin({
   start: async ({ services, settings, log }) => {
     const cluster = services.get(ClusterToken)
     await cluster.open()
-    warnOnEvenPrimaries(services.get(Administration), log)
-    warnOnOpenFileLimit(
-      services.get(Administration),
-      () => services.get(EventStoreToken).stores().length,
-      log
-    )
-    const healthLog = new HealthLog(services.get(Administration), services.get(Clock), log)
-    services.get(MessagingToken).follow(clientNodes(cluster, nodeDescription(services, settings)))
-    services
-      .get(MessagingToken)
-      .processorBalancer.follow(balancingPlan(cluster, services.get(Administration).node))
     const administration = services.get(Administration) as ClusterAdministration
+    const messaging = services.get(MessagingToken)
+    const describe = nodeDescription(services, settings)
+    warnOnEvenPrimaries(administration, log)
+    warnOnOpenFileLimit(administration, () => services.get(EventStoreToken).stores().length, log)
+    const healthLog = new HealthLog(administration, services.get(Clock), log)
+    messaging.follow(clientNodes(cluster, describe))
+    messaging.processorBalancer.follow(balancingPlan(cluster, administration.node))
     await startFormation(administration, {
       applyTemplate: template => administration.applyTemplate(template),
       settings,
@@ -138,7 +134,7 @@ export default definePlugin({
       log,
       clock: services.get(Clock),
       guard: cluster.bootstrapGuard,
-      own: nodeDescription(services, settings)(),
+      own: describe(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: services.get(FormationStatus)
     })

@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander'
 import { normalizeAdminArguments, registerAdminCommands } from './commands/admin/index.js'
 import { registerConfigCommand, registerStartCommand } from './commands/server.js'
-import { type CliEnvironment, type CommandRegistrar, USAGE_EXIT_CODE } from './environment.js'
+import { type CliEnvironment, USAGE_EXIT_CODE } from './environment.js'
 import { addPluginCommands } from './plugin-commands.js'
 
 export { writeBanner } from './banner.js'
@@ -21,12 +21,6 @@ export { printChunks } from './print-chunks.js'
 export { listenForStop, type StopRequest } from './stop-request.js'
 export { exitOnUnexpectedErrors } from './unexpected-errors.js'
 
-const REGISTRARS: readonly CommandRegistrar[] = [
-  registerStartCommand,
-  registerConfigCommand,
-  registerAdminCommands
-]
-
 /** Parses the arguments, runs the command, and returns the process exit code. */
 export async function runCommandLine(argv: readonly string[], environment: CliEnvironment): Promise<number> {
   let exitCode = 0
@@ -34,9 +28,11 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
   const finish = (code: number) => {
     exitCode = code
   }
-  for (const register of REGISTRARS) register(program, environment, finish)
+  registerStartCommand(program, environment, finish)
+  registerConfigCommand(program, environment, finish)
+  registerAdminCommands(program, environment, finish)
   try {
-    await addPluginCommands(program, { argv, environment, finish })
+    await addPluginCommands(program, argv, environment, finish)
   } catch (error) {
     environment.printError(`${(error as Error).message}\n`)
     return 1

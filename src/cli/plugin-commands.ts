@@ -4,19 +4,15 @@ import type { CliCommand } from './cli-command.js'
 import { addCommand } from './commands/admin/index.js'
 import type { CliEnvironment } from './environment.js'
 
-interface Invocation {
-  readonly argv: readonly string[]
-  readonly environment: CliEnvironment
-  readonly finish: (exitCode: number) => void
-}
-
 /**
  * Registers the commands of third-party plugins. The configuration is read only for help or for a command that is not built in, so that a
  * broken plugin cannot affect the other commands. Throws if the requested command cannot be loaded.
  */
 export async function addPluginCommands(
   program: Command,
-  { argv, environment, finish }: Invocation
+  argv: readonly string[],
+  environment: CliEnvironment,
+  finish: (exitCode: number) => void
 ): Promise<void> {
   const requested = argv[0] === 'help' ? argv[1] : argv[0]
   const has = (name: string | undefined) => program.commands.some(command => command.name() === name)

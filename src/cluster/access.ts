@@ -23,11 +23,8 @@ export class ClusterAccess implements AccessAdministration {
   }
 
   async saveApplication({ token, ...application }: SaveApplicationRequest): Promise<string> {
-    if (token === undefined || token === '') {
-      // Try an update first: the application may exist without this node knowing yet, and a new token would lock it out.
-      const exists = await this.#update(application)
-      if (exists) return ''
-    }
+    // Try an update first: the application may exist without this node knowing yet, and a new token would lock it out.
+    if (!token && (await this.#update(application))) return ''
     const effectiveToken = token || newToken()
     await this.#send({
       kind: 'saveApplication',
@@ -47,8 +44,7 @@ export class ClusterAccess implements AccessAdministration {
   }
 
   async saveUser({ password, ...user }: SaveUserRequest): Promise<void> {
-    const hashed =
-      password === undefined || password === '' ? {} : { password: await this.passwords.hash(password) }
+    const hashed = password ? { password: await this.passwords.hash(password) } : {}
     await this.#send({ kind: 'saveUser', user: { ...user, ...hashed } })
   }
 

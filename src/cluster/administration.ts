@@ -5,15 +5,6 @@ import type { JoinOptions } from './membership/joiner.js'
 import type { NodeInfo } from './metadata/node-info.js'
 import type { NodeAndRole } from './metadata/records.js'
 
-/** The roles that a node can have in a replication group. */
-export const NODE_ROLES = [
-  'PRIMARY',
-  'MESSAGING_ONLY',
-  'ACTIVE_BACKUP',
-  'PASSIVE_BACKUP',
-  'SECONDARY'
-] as const
-
 /** The status of a membership change that has been accepted but has not yet taken effect everywhere. */
 export interface PendingChange {
   readonly changePending: boolean

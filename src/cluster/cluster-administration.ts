@@ -20,7 +20,13 @@ import type { ClusterTemplate, MetadataChange } from './metadata/change.js'
 import { checkProperties } from './metadata/context-properties.js'
 import { ADMIN_CONTEXT, checkName } from './metadata/names.js'
 import type { NodeInfo } from './metadata/node-info.js'
-import type { ContextRecord, GroupRecord, NodeAndRole, NodeDescription } from './metadata/records.js'
+import {
+  BOOTSTRAP_MEMBER_ID,
+  type ContextRecord,
+  type GroupRecord,
+  type NodeAndRole,
+  type NodeDescription
+} from './metadata/records.js'
 
 export interface ClusterAdministrationOptions {
   readonly cluster: Cluster
@@ -72,9 +78,10 @@ export class ClusterAdministration implements Administration {
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
     return this.#initialisation.run(async () => {
       for (const name of contexts) checkName(name)
-      const { admin } = this.options.cluster
+      const { admin, record, changes } = this.options.cluster
       if (this.isInitialised) {
-        if (this.#isBootstrapNode()) return
+        // Repeating the command succeeds on the node that bootstrapped the cluster.
+        if (record === undefined || record.member === BOOTSTRAP_MEMBER_ID) return
         throw new ServerError(
           'AXONIQ-2306',
           'This node has already joined a cluster. To create contexts in it, use "myelin register-context"'
@@ -82,7 +89,7 @@ export class ClusterAdministration implements Administration {
       }
       await admin.bootstrap()
       const cluster = this.options.randomId()
-      await this.#change({
+      await changes.send({
         kind: 'initialise',
         cluster,
         node: this.options.describe(),
@@ -98,7 +105,7 @@ export class ClusterAdministration implements Administration {
       if (this.isInitialised) return
       const { cluster, randomId, describe } = this.options
       await cluster.admin.bootstrap()
-      await this.#change({ kind: 'applyTemplate', cluster: randomId(), node: describe(), template })
+      await cluster.changes.send({ kind: 'applyTemplate', cluster: randomId(), node: describe(), template })
     })
   }
 
@@ -126,13 +133,8 @@ export class ClusterAdministration implements Administration {
     return this.#submit({ kind: 'removeMember', group, node, atMs: this.#now(), ...preserveField(removal) })
   }
 
-  async createContext({
-    context,
-    replicationGroup,
-    roles = [],
-    metaData = {},
-    dcbContext
-  }: CreateContextOptions): Promise<void> {
+  async createContext(request: CreateContextOptions): Promise<void> {
+    const { context, replicationGroup, roles = [], metaData = {}, dcbContext } = request
     this.#requireAdminNode()
     checkName(context)
     const stores = await this.options.cluster.storeSelector.fieldsFor(context, dcbContext === true)
@@ -267,7 +269,7 @@ export class ClusterAdministration implements Administration {
         change.kind === 'updateContext' ? this.options.cluster.admin.metadata.find(change.name) : undefined
       checkProperties(change.metaData, stored?.metaData)
     }
-    await this.#change(change)
+    await this.options.cluster.changes.send(change)
     const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
     const failure = this.options.cluster.reports
       .failingOn(this.node)
@@ -285,26 +287,13 @@ export class ClusterAdministration implements Administration {
         'AXONIQ-1400',
         'This node is not in a cluster yet. Initialise one (myelin init-cluster, or POST /v1/context/init), or join an existing one (myelin register-node)'
       )
-    if (!this.isAdminNode) throw this.#notAdminNodeError()
-  }
-
-  #notAdminNodeError(): ServerError {
+    if (this.isAdminNode) return
     const { metadata } = this.options.cluster.admin
     const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
-    return new ServerError(
+    throw new ServerError(
       'AXONIQ-1100',
       `${this.node} is not a member of ${ADMIN_CONTEXT}, so it cannot change the cluster configuration. Send the request to ${admins.join(' or ') || 'another node'}`
     )
-  }
-
-  #change(change: MetadataChange): Promise<void> {
-    return this.options.cluster.changes.send(change)
-  }
-
-  /** Returns whether this node bootstrapped the cluster, in which case repeating `initialise` succeeds. */
-  #isBootstrapNode(): boolean {
-    const { record } = this.options.cluster
-    return record === undefined || record.member === 1
   }
 
   #leaderOf({ group }: ContextRecord): string | null {

@@ -4,7 +4,6 @@ export {
   type ContextDescription,
   type CreateContextOptions,
   type GroupInfo,
-  NODE_ROLES,
   type PendingChange,
   type RemovalOptions
 } from './administration.js'
@@ -26,8 +25,9 @@ export {
   RETENTION_TIME
 } from './metadata/context-properties.js'
 export { MarkerFiles } from './metadata/marker-files.js'
+export { NODE_ROLES } from './metadata/members.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
-export type { NodeInfo } from './metadata/node-info.js'
+export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
 export { pollContexts } from './metadata/poll-contexts.js'
 export type { NodeAndRole, NodeDescription, RecoveryRecord } from './metadata/records.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'

@@ -49,13 +49,7 @@ function describeReport(report: BackupReport): string[] {
   const gaps = gapsOf(report)
   return [
     `The backup in ${report.folder} ${gaps.length === 0 ? 'is complete' : 'was written, but is NOT CURRENT'}: ${describeBytes(report)}`,
-    ...report.contexts.map(({ name, lastToken }) =>
-      describeContext(
-        name,
-        lastToken,
-        gaps.some(({ context }) => context === name)
-      )
-    ),
+    ...report.contexts.map(({ name, lastToken }) => describeContext(name, lastToken, gaps)),
     ...gaps.filter(isMissing).map(({ context }) => `  ${context}: missing`),
     ...report.removed.map(folder => `Removed the older backup ${folder}`)
   ]

@@ -1,4 +1,4 @@
-import { gapsOf } from '../gaps.js'
+import { type Gap, gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 
 /** Joins lines of output, terminating each with a newline. */
@@ -11,9 +11,15 @@ export function describeBackup({ node, takenAtMs, version }: Manifest): string {
   return `Backup of ${node}, taken at ${new Date(takenAtMs).toISOString()} by Myelin ${version}`
 }
 
-/** Returns the output line for one context. `lastToken` is -1 if the context has no events. */
-export function describeContext(name: string, lastToken: number, isStale: boolean): string {
-  return `  ${name}: ${lastToken < 0 ? 'no events' : `events up to token ${lastToken}`}${isStale ? ' (may be stale)' : ''}`
+/** Returns the output line for one context, under its new name if it was renamed. `lastToken` is -1 if the context has no events. */
+export function describeContext(
+  name: string,
+  lastToken: number,
+  gaps: readonly Gap[],
+  newName = name
+): string {
+  const isStale = gaps.some(({ context }) => context === name)
+  return `  ${newName}: ${lastToken < 0 ? 'no events' : `events up to token ${lastToken}`}${isStale ? ' (may be stale)' : ''}`
 }
 
 /** Returns the warnings of a backup, plus a notice if the backup is not current or if that is unknown. */

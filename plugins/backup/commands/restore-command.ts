@@ -14,7 +14,7 @@ import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
 import { gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 import { nodeDirectories } from '../node-directories.js'
-import { Restore } from '../restore.js'
+import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
 import { corruptBackupError, type RestoreTarget } from '../restored-files.js'
 import { openBackup } from '../verify.js'
@@ -56,12 +56,13 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
       ])
     }
     kernel.register()
-    await new Restore({
+    const store = kernel.services.get(KeyValueStore)
+    await restoreAsNewCluster({
       ...options,
       node: describeNode(kernel.settings),
       randomId: randomUUID,
-      store: kernel.services.get(KeyValueStore)
-    }).run()
+      store
+    })
   } finally {
     await kernel.stop()
   }
@@ -127,11 +128,7 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
     ...manifest.contexts
       .filter(({ name }) => names.has(name))
       .flatMap(({ name, checkpoint, readers }) => [
-        describeContext(
-          names.get(name)!,
-          checkpoint.segments.nextToken - 1,
-          gaps.some(({ context }) => context === name)
-        ),
+        describeContext(name, checkpoint.segments.nextToken - 1, gaps, names.get(name)),
         ...readers.map(reader => `    was being read by ${reader}`)
       ]),
     ...describeCurrency(manifest),

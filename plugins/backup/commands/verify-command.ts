@@ -20,13 +20,7 @@ export async function verifyCommand(
     const fileProblems = await verifyContextFiles(fs, directory, context)
     if (fileProblems.length === 0) {
       intact.push(name)
-      report.push(
-        describeContext(
-          name,
-          checkpoint.segments.nextToken - 1,
-          gaps.some(gap => gap.context === name)
-        )
-      )
+      report.push(describeContext(name, checkpoint.segments.nextToken - 1, gaps))
     } else report.push(`  ${name}: CORRUPT`, ...fileProblems.map(problem => `    ${problem}`))
   }
   report.push(...describeCurrency(manifest))

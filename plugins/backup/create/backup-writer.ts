@@ -130,11 +130,8 @@ export class BackupWriter {
 
   /** Indexes the segment files of all earlier backups, not only of the newest, which may lack a context. */
   async #findEarlier(): Promise<void> {
-    const { complete } = await listEarlierBackups(
-      this.options.fs,
-      this.options.directory,
-      this.options.state.owner
-    )
+    const { fs, directory, state } = this.options
+    const { complete } = await listEarlierBackups(fs, directory, state.owner)
     for (const { directory, manifest } of complete.toReversed())
       for (const file of manifest.contexts.flatMap(({ segments }) => segments))
         this.#earlier.set(file.path, { directory, file })

@@ -89,11 +89,11 @@ function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeS
   const gaps: Gap[] = saved.state.contexts
     .filter(({ group }) => !stored.has(group))
     .map(({ name }) => ({ context: name, cause: 'notStored' }))
-  const { corruptContexts: refused } = eventStore
+  const { corruptContexts } = eventStore
   let mayImprove = false
   const pinned = eventStore.pin([...stored.values()], ({ name }, detail) => {
     gaps.push({ context: name, cause: 'unavailable', detail })
-    mayImprove ||= !refused.has(name)
+    mayImprove ||= !corruptContexts.has(name)
   })
   for (const { group, position } of [{ group: ADMIN_GROUP, ...admin }, ...pinned.contexts]) {
     const index = indexes.get(group)

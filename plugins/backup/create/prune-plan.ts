@@ -1,4 +1,5 @@
-import { savedFirstToken } from '../../../src/eventstore/index.js'
+import { joinRanges, savedFirstToken, subtractRanges } from '../../../src/eventstore/index.js'
+import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
 import { gapsOf } from '../gaps.js'
 import type { SavedContext } from '../manifest.js'
@@ -73,12 +74,11 @@ async function uniqueContent(
   const { name, position } = replica.context
   if (witnesses.length === 0)
     return `it is the last backup of ${name}, which was deleted, replaced, or is missing from later backups`
-  const [first, end] = tokensOf(replica)
-  let uncovered = without([[first, end]], [0, expiredBefore])
+  let uncovered = subtractRanges([tokensOf(replica)], [[0, expiredBefore]])
   let hasState = false
   let caveat = ''
   for (const witness of witnesses) {
-    const rest = without(uncovered, tokensOf(witness))
+    const rest = subtractRanges(uncovered, [tokensOf(witness)])
     const addsState: boolean = !hasState && witness.context.position.index >= position.index
     if (!addsState && countOf(rest) === countOf(uncovered)) continue
     if (!(await checks.isIntact(witness))) caveat ||= ` (it is corrupt in ${witness.directory})`
@@ -115,45 +115,31 @@ function replicaOf({ directory, manifest }: Backup, group: number): SavedReplica
   return context && { directory, context }
 }
 
-/** A half-open range of tokens: `from` is inclusive and `to` is exclusive. */
-type Range = readonly [from: number, to: number]
-
 /** Returns the token ranges of a group that are in `removed` but not intact in any of `remaining`, in ascending order. */
 export async function lostTokens(
   group: number,
   removed: readonly Backup[],
   remaining: readonly Backup[],
   checks: Pick<ReplicaChecks, 'isIntact'>
-): Promise<Range[]> {
+): Promise<TokenRange[]> {
   const replicasIn = (backups: readonly Backup[]) => backups.flatMap(backup => replicaOf(backup, group) ?? [])
-  const all: Range[] = [[0, Number.POSITIVE_INFINITY]]
-  const notRemoved = replicasIn(removed).map(tokensOf).reduce<Range[]>(without, all)
-  let lost = notRemoved.reduce<Range[]>(without, all)
+  let lost = joinRanges(replicasIn(removed).map(tokensOf)).filter(([from, to]) => from < to)
   for (const witness of replicasIn(remaining)) {
-    const rest = without(lost, tokensOf(witness))
+    const rest = subtractRanges(lost, [tokensOf(witness)])
     if (countOf(rest) < countOf(lost) && (await checks.isIntact(witness))) lost = rest
   }
   return lost
 }
 
 /** Formats ranges with inclusive bounds, such as "0 to 29, 40 to 49". */
-export function formatRanges(ranges: readonly Range[]): string {
+export function formatRanges(ranges: readonly TokenRange[]): string {
   return ranges.map(([from, to]) => `${from} to ${to - 1}`).join(', ')
 }
 
-function tokensOf({ context: { checkpoint } }: SavedReplica): Range {
+function tokensOf({ context: { checkpoint } }: SavedReplica): TokenRange {
   return [savedFirstToken(checkpoint), checkpoint.segments.nextToken]
 }
 
-function without(ranges: readonly Range[], [cutFrom, cutTo]: Range): Range[] {
-  return ranges
-    .flatMap(([from, to]): Range[] => [
-      [from, Math.min(to, cutFrom)],
-      [Math.max(from, cutTo), to]
-    ])
-    .filter(([from, to]) => from < to)
-}
-
-function countOf(ranges: readonly Range[]): number {
+function countOf(ranges: readonly TokenRange[]): number {
   return ranges.reduce((sum, [from, to]) => sum + to - from, 0)
 }

@@ -108,11 +108,10 @@ class FileReplicaChecks implements ReplicaChecks {
   }
 
   async isIntact({ directory, context }: SavedReplica): Promise<boolean> {
-    if (!this.#isIntact.has(context))
-      this.#isIntact.set(
-        context,
-        (await verifyContextFiles(this.fs, directory, context, this.pause)).length === 0
-      )
+    if (!this.#isIntact.has(context)) {
+      const problems = await verifyContextFiles(this.fs, directory, context, this.pause)
+      this.#isIntact.set(context, problems.length === 0)
+    }
     return this.#isIntact.get(context)!
   }
 

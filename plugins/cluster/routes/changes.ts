@@ -37,9 +37,7 @@ export function accepted(message: string) {
 }
 
 /** Fills in the default role. The cluster validates the roles. */
-export function withRoles(
-  members: readonly { readonly node: string; readonly role?: string | undefined }[]
-): NodeAndRole[] {
+export function withRoles(members: readonly { node: string; role?: string | undefined }[]): NodeAndRole[] {
   return members.map(({ node, role = 'PRIMARY' }) => ({ node, role }))
 }
 

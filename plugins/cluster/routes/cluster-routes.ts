@@ -1,12 +1,11 @@
 import type { AccessAdministration } from '../../../src/access/index.js'
 import { CHANGE_ERRORS, JoinClusterBody, Type } from '../../../src/api/index.js'
-import type { Administration } from '../../../src/cluster/index.js'
+import { type Administration, DEFAULT_INTERNAL_PORT } from '../../../src/cluster/index.js'
 import { bareHost, formatAddress } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { ACCEPTED, accepted, NodeParameter, SUCCEEDED, succeeded } from './changes.js'
 import { clusterTemplate } from './cluster-template.js'
 
-const INTERNAL_PORT = 8224
 const COMMON = { group: 'Cluster', adminContext: true }
 const INIT = {
   ...COMMON,
@@ -66,7 +65,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
         ...CHANGE_ERRORS
       ],
       async handle({
-        body: { internalHostName, internalGrpcPort: port = INTERNAL_PORT, context = '', noContexts }
+        body: { internalHostName, internalGrpcPort: port = DEFAULT_INTERNAL_PORT, context = '', noContexts }
       }) {
         const host = bareHost(internalHostName)
         const names = [...new Set(context.split(',').map(name => name.trim()))].filter(name => name !== '')

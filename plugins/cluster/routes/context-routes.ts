@@ -15,7 +15,8 @@ import {
   ignoredProperties,
   RETENTION_TIME
 } from '../../../src/cluster/index.js'
-import { defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
+import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { findContext } from '../lookups.js'
 import {
   ACCEPTED,
   accepted,
@@ -72,11 +73,7 @@ export function contextRoutes(
   administration: Administration,
   options: { readonly developmentMode: boolean }
 ): HttpRoute[] {
-  const groupOf = (name: string): string => {
-    const context = administration.contexts().find(({ context }) => context === name)
-    if (context === undefined) throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
-    return context.replicationGroup
-  }
+  const groupOf = (context: string) => findContext(administration, context).replicationGroup
   const purge = defineRoute({
     ...CHANGE,
     method: 'DELETE',

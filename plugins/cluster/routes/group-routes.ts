@@ -1,6 +1,7 @@
 import { CHANGE_ERRORS, CreateGroupBody, GroupJson, NodeRole, Type } from '../../../src/api/index.js'
-import { type Administration, type GroupInfo, NODE_ROLES } from '../../../src/cluster/index.js'
-import { defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
+import { type Administration, NODE_ROLES } from '../../../src/cluster/index.js'
+import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { findGroup } from '../lookups.js'
 import {
   ACCEPTED,
   accepted,
@@ -125,11 +126,4 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       }
     })
   ]
-}
-
-/** Returns the replication group with this name. Throws AXONIQ-2108 if there is none. */
-export function findGroup(administration: Administration, name: string): GroupInfo {
-  const group = administration.groups().find(group => group.name === name)
-  if (group === undefined) throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
-  return group
 }

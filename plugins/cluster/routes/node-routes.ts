@@ -149,13 +149,7 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
   ]
 }
 
-function addresses({
-  name,
-  hostName,
-  grpcPort,
-  httpPort,
-  internalHostName,
-  grpcInternalPort
-}: NodeAddresses) {
+function addresses(node: NodeAddresses) {
+  const { name, hostName, grpcPort, httpPort, internalHostName, grpcInternalPort } = node
   return { name, hostName, grpcPort, httpPort, internalHostName, grpcInternalPort }
 }

@@ -1,8 +1,8 @@
 import { ContextJson, ContextName, MemberJson, Type } from '../../../src/api/index.js'
 import type { Administration } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { findGroup } from '../lookups.js'
 import { SUCCEEDED, succeeded } from './changes.js'
-import { findGroup } from './group-routes.js'
 
 const LIST = { method: 'GET', anyContext: true } as const
 const LOCAL_VIEW = 'As seen by this node'

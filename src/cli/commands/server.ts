@@ -47,14 +47,8 @@ export const registerConfigCommand: CommandRegistrar = (program, environment, fi
     })
 }
 
-interface SplitArguments {
-  /** Arguments of the form `--name=value`, `--name` or `-Dname=value`. */
-  readonly properties: readonly string[]
-  readonly others: readonly string[]
-}
-
-/** Separates the properties on a command line from all other arguments. */
-function splitArguments(args: readonly string[]): SplitArguments {
+/** Separates the properties on a command line (`--name=value`, `--name` or `-Dname=value`) from all other arguments. */
+function splitArguments(args: readonly string[]): Record<'properties' | 'others', string[]> {
   const isProperty = (arg: string) => /^(--[A-Za-z]|-D[^=])/.test(arg)
   return { properties: args.filter(isProperty), others: args.filter(arg => !isProperty(arg)) }
 }

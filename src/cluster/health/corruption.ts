@@ -2,7 +2,7 @@ import { formatRanges, joinRanges, subtractRanges } from '../../eventstore/index
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
-import { type FindingText, nodeUrl } from './phrases.js'
+import { type FindingText, findNode, nodeUrl } from './phrases.js'
 
 /** The remaining redundancy of a context's corrupt events. */
 export interface IntactReplicaCount {
@@ -72,7 +72,7 @@ export function describeCorruption(name: string, facts: ClusterFacts): FindingTe
   )
   const supplied = context.members.find(({ corrupt }) => corrupt?.supply !== undefined)
   if (supplied !== undefined) details.push(describeSupply(supplied, ranges))
-  const node = facts.nodes.find(other => other.name === (supplied?.node ?? nodes[0]))
+  const node = findNode(supplied?.node ?? nodes[0], facts)
   const server = node === undefined ? '' : ` -S ${nodeUrl(node, facts)}`
   const command = `myelin repair -c ${name}${server}`
   return {

@@ -1,7 +1,8 @@
 import type { ClusterFacts } from './facts.js'
+import type { FindingSubject } from './phrases.js'
 import { findProblems, isCorruption, type Problem } from './problems.js'
 import type { HealthReport } from './report.js'
-import { describeFinding, type FindingSubject } from './texts.js'
+import { describeFinding } from './texts.js'
 
 /** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
 export class HealthEvaluator {
@@ -37,13 +38,8 @@ function buildReport(
 ): HealthReport {
   const byCause = new Map<string, Problem[]>()
   for (const problem of problems) {
-    const cause = JSON.stringify([
-      problem.kind,
-      problem.severity,
-      problem.nodes,
-      problem.variant,
-      isCorruption(problem.kind) && problem.context
-    ])
+    const { kind, severity, nodes, variant, context } = problem
+    const cause = JSON.stringify([kind, severity, nodes, variant, isCorruption(kind) && context])
     const existing = byCause.get(cause)
     if (existing === undefined) byCause.set(cause, [problem])
     else existing.push(problem)

@@ -20,12 +20,8 @@ export interface ForkSides {
 }
 
 /** Partitions a context's members by the forks that they report, assuming two histories. Returns undefined if no fork is reported. */
-export function findForkSides({
-  forks: reported = [],
-  members,
-  leader,
-  primaries
-}: ContextFacts): ForkSides | undefined {
+export function findForkSides(facts: ContextFacts): ForkSides | undefined {
+  const { forks: reported = [], members, leader, primaries } = facts
   const forks = reported
     .filter(({ kind }) => kind !== 'rolledBack')
     .sort((a, b) => (a.node < b.node ? -1 : 1))

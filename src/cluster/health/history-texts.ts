@@ -2,24 +2,23 @@ import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { ClusterFacts, ContextFacts, ForkFacts } from './facts.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
-import { describeBlocked, type FindingText, nodeUrl } from './phrases.js'
+import {
+  describeBlocked,
+  type FindingSubject,
+  type FindingText,
+  findContexts,
+  nodeUrl,
+  registerCommand
+} from './phrases.js'
 import { areWritesBlocked } from './problems.js'
-
-/** The node and contexts affected by a fork, rollback or state divergence. */
-export interface HistoryFindingSubject {
-  readonly node: string
-  readonly contexts: readonly string[]
-  /** Returns the command that rejoins an empty node through an existing member. */
-  readonly registration: (node: string, through: string) => string
-}
 
 const FORKED_HISTORY = 'see docs/how-to/resolve-a-forked-history.md'
 /** Listing more contexts than this would bury the remedy. The node's log has the positions for all of them. */
 const HEADS_MAX = 3
 
 /** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
-export function describeFork(subject: HistoryFindingSubject, facts: ClusterFacts): FindingText {
-  const contexts = named(subject.contexts, facts)
+export function describeFork(subject: FindingSubject, facts: ClusterFacts): FindingText {
+  const contexts = findContexts(subject.contexts, facts)
   const { forks, outdated, own, other } = findForkSides(contexts[0]!)!
   if (outdated.length > 0) {
     const names = formatList(outdated)
@@ -48,10 +47,7 @@ export function describeFork(subject: HistoryFindingSubject, facts: ClusterFacts
     sides[0].hasQuorum || absent.length === 0
       ? 'Do not delete anything. Choose'
       : `Do not delete anything. Start ${formatList(absent)} if possible, which may give one side a quorum. Otherwise choose`
-  const choices = [
-    stepsToKeep(sides[0], sides[1], subject, facts),
-    stepsToKeep(sides[1], sides[0], subject, facts)
-  ]
+  const choices = [stepsToKeep(sides[0], sides[1], facts), stepsToKeep(sides[1], sides[0], facts)]
   return {
     title: forkTitle(contexts, `has forked between ${node} and ${peer}`),
     meaning: `A node was restored from an older copy, and each side may have acknowledged events that the other lacks. ${describeHeads(forksOf(node, subject.contexts, facts))}. ${quorum}. ${effect}`,
@@ -67,12 +63,7 @@ function forkTitle(contexts: readonly ContextFacts[], predicate: string): string
 }
 
 /** Describes the steps that leave all members with the history of `winner`. */
-function stepsToKeep(
-  winner: ForkSide,
-  loser: ForkSide,
-  { registration }: HistoryFindingSubject,
-  facts: ClusterFacts
-): string {
+function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterFacts): string {
   const goal = `To keep the history on ${formatList(winner.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
   // An unreachable node may have been wiped, in which case the other side has the only replicas.
@@ -95,7 +86,7 @@ function stepsToKeep(
     ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
     `start ${names} empty`
   ]
-  const commands = loser.nodes.map(node => registration(node, survivor.name))
+  const commands = loser.nodes.map(node => registerCommand(node, survivor.name, facts))
   return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
 }
 
@@ -105,10 +96,8 @@ function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFac
 }
 
 /** Describes a `replicaRolledBack` finding: a node has lost entries that it had acknowledged, but the group still has them. */
-export function describeRollback(
-  { node, contexts }: HistoryFindingSubject,
-  facts: ClusterFacts
-): FindingText {
+export function describeRollback({ nodes, contexts }: FindingSubject, facts: ClusterFacts): FindingText {
+  const node = nodes[0]!
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
     meaning: `It was restored from an older copy, so it may also have lost its votes. ${describeHeads(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
@@ -118,10 +107,11 @@ export function describeRollback(
 
 /** Describes a `stateDiffers` finding: a node's applied state differs from the leader's, although their logs are identical. */
 export function describeStateDivergence(
-  { node, contexts }: HistoryFindingSubject,
+  { nodes, contexts }: FindingSubject,
   facts: ClusterFacts
 ): FindingText {
-  const positions = named(contexts, facts)
+  const [node] = nodes
+  const positions = findContexts(contexts, facts)
     .slice(0, HEADS_MAX)
     .map(({ context, leader, differingStates }) => {
       const { index } = differingStates!.find(other => other.node === node)!
@@ -135,12 +125,8 @@ export function describeStateDivergence(
   }
 }
 
-function named(contexts: readonly string[], facts: ClusterFacts): ContextFacts[] {
-  return facts.contexts.filter(({ context }) => contexts.includes(context))
-}
-
 function forksOf(node: string, contexts: readonly string[], facts: ClusterFacts) {
-  return named(contexts, facts).map(({ context, forks }) => ({
+  return findContexts(contexts, facts).map(({ context, forks }) => ({
     context,
     ...forks!.find(fork => fork.node === node)!
   }))

@@ -1,11 +1,19 @@
 import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { NodeInfo } from '../metadata/node-info.js'
-import type { ClusterFacts } from './facts.js'
+import { DEFAULT_INTERNAL_PORT, type NodeInfo } from '../metadata/node-info.js'
+import type { ClusterFacts, ContextFacts, NodeFacts } from './facts.js'
 import type { Finding } from './report.js'
 
 /** The operator-facing text of a finding. */
 export type FindingText = Pick<Finding, 'title' | 'meaning' | 'remedy'>
+
+/** A finding before its title, meaning and remedy have been written. */
+export interface FindingSubject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
+  /** The contexts that are still available, but would not survive one more node failure. */
+  readonly atRisk: readonly string[]
+  /** Whether the report also has a `broken` finding. */
+  readonly isWorse: boolean
+}
 
 /** Returns the base URL of a node's HTTP API, for use in suggested commands. */
 export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterFacts): string {
@@ -24,4 +32,21 @@ export function blockedOperations(contexts: readonly string[]): string {
 export function describeBlocked(contexts: readonly string[]): string {
   const operations = blockedOperations(contexts)
   return `${operations[0]!.toUpperCase()}${operations.slice(1)} are blocked`
+}
+
+/** Returns the command that rejoins the node `name` to the cluster through an existing member. */
+export function registerCommand(name: string, through: string, facts: ClusterFacts): string {
+  const newcomer = findNode(name, facts)
+  const member = findNode(through, facts)
+  const port = member?.grpcInternalPort ?? DEFAULT_INTERNAL_PORT
+  const host = `${member?.internalHostName ?? through}${port === DEFAULT_INTERNAL_PORT ? '' : ` -p ${port}`}`
+  return `myelin register-node -S ${newcomer ? nodeUrl(newcomer, facts) : `http://${name}`} -h ${host}`
+}
+
+export function findNode(name: string | undefined, { nodes }: ClusterFacts): NodeFacts | undefined {
+  return nodes.find(node => node.name === name)
+}
+
+export function findContexts(names: readonly string[], { contexts }: ClusterFacts): ContextFacts[] {
+  return contexts.filter(({ context }) => names.includes(context))
 }

@@ -139,7 +139,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
   if (awaitsClosedReplicas(facts)) return []
   const outage = findOutage(facts)
   if (outage !== undefined) return [{ severity: 'broken', context, ...outage }]
-  const spare = members.filter(isRunningPrimary).length - quorumSize(primaries)
+  const spare = members.filter(isPrimary).filter(isRunning).length - quorumSize(primaries)
   const desired = members.filter(isPrimary).length
   const isShort = spare < desired - quorumSize(desired)
   return members.flatMap(member => {
@@ -197,10 +197,6 @@ function isPrimary({ role }: MemberFacts): boolean {
 
 function isRunning({ state }: MemberFacts): boolean {
   return state === 'healthy' || state === 'lagging'
-}
-
-function isRunningPrimary(member: MemberFacts): boolean {
-  return isPrimary(member) && isRunning(member)
 }
 
 function namesOf(members: readonly MemberFacts[]): string[] {

@@ -3,35 +3,21 @@ import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import { describeCorruption } from './corruption.js'
 import type { ClusterFacts, ContextFacts } from './facts.js'
+import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import {
-  describeFork,
-  describeRollback,
-  describeStateDivergence,
-  type HistoryFindingSubject
-} from './history-texts.js'
-import { blockedOperations, describeBlocked, type FindingText, nodeUrl } from './phrases.js'
+  blockedOperations,
+  describeBlocked,
+  type FindingSubject,
+  type FindingText,
+  findContexts,
+  findNode,
+  nodeUrl,
+  registerCommand
+} from './phrases.js'
 import { hasLostQuorum, isCorruption } from './problems.js'
-import type { Finding, FindingKind } from './report.js'
 
 const LOST_NODES = 'see docs/how-to/handle-node-failures.md'
 const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
-const INTERNAL_PORT = 8224
-
-/** A finding before its title, meaning and remedy have been written. */
-export interface FindingSubject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
-  /** The contexts that are still available, but would not survive one more node failure. */
-  readonly atRisk: readonly string[]
-  /** Whether the report also has a `broken` finding. */
-  readonly isWorse: boolean
-}
-
-const HISTORY_FINDINGS: Partial<
-  Record<FindingKind, (subject: HistoryFindingSubject, facts: ClusterFacts) => FindingText>
-> = {
-  historyForked: describeFork,
-  replicaRolledBack: describeRollback,
-  stateDiffers: describeStateDivergence
-}
 
 /** Returns the title, meaning and remedy of a finding. */
 export function describeFinding(subject: FindingSubject, facts: ClusterFacts): FindingText {
@@ -47,21 +33,16 @@ export function describeFinding(subject: FindingSubject, facts: ClusterFacts): F
   if (subject.kind === 'storageFailed') return describeStorageFailure(subject, facts)
   if (isCorruption(subject.kind)) return describeCorruption(subject.contexts[0]!, facts)
   if (subject.kind === 'scrubFailing') {
-    const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
+    const { name, scrubProblem } = findNode(subject.nodes[0], facts)!
     return {
       title: `The scrub on ${name} is failing or overdue`,
       meaning: `Corruption on ${name} may go undetected: ${scrubProblem}`,
       remedy: `Check the disks of ${name}, and see docs/how-to/repair-corruption.md`
     }
   }
-  const describeHistory = HISTORY_FINDINGS[subject.kind]
-  if (describeHistory !== undefined) {
-    const register = (name: string, through: string) => registerCommand(name, { ...facts, node: through })
-    return describeHistory(
-      { node: subject.nodes[0]!, contexts: subject.contexts, registration: register },
-      facts
-    )
-  }
+  if (subject.kind === 'historyForked') return describeFork(subject, facts)
+  if (subject.kind === 'replicaRolledBack') return describeRollback(subject, facts)
+  if (subject.kind === 'stateDiffers') return describeStateDivergence(subject, facts)
   if (subject.kind === 'storeHeld') return describePendingStore(subject, facts)
   return subject.severity === 'broken' ? describeOutage(subject, facts) : describeDegradation(subject, facts)
 }
@@ -95,7 +76,7 @@ const FAILING_WORK = {
  * Describes a `changeFailing` finding. Only the first reason for each kind of work is shown, because such failures usually share a cause.
  */
 function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterFacts): FindingText {
-  const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
+  const { failing = [] } = findNode(nodes[0], facts)!
   const firsts = failing
     .flatMap(({ work, ...change }) =>
       work !== 'storage' && work !== 'open' && contexts.includes(change.context) ? [{ ...change, work }] : []
@@ -115,7 +96,7 @@ function describeStorageFailure(
   { contexts, nodes: [node], severity }: FindingSubject,
   facts: ClusterFacts
 ): FindingText {
-  const { failing = [] } = facts.nodes.find(({ name }) => name === node)!
+  const { failing = [] } = findNode(node, facts)!
   const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
   const effect =
     severity === 'broken'
@@ -132,9 +113,9 @@ function describePendingStore(
   { contexts, nodes, severity }: FindingSubject,
   facts: ClusterFacts
 ): FindingText {
-  const stores = facts.contexts
-    .filter(({ context }) => contexts.includes(context))
-    .flatMap(({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? [])
+  const stores = findContexts(contexts, facts).flatMap(
+    ({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? []
+  )
   const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
   const effect =
     severity === 'broken'
@@ -158,9 +139,7 @@ function describeOutage(subject: FindingSubject, facts: ClusterFacts): FindingTe
 }
 
 function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterFacts) {
-  const members = facts.contexts
-    .filter(({ context }) => contexts.includes(context))
-    .flatMap(({ members }) => members)
+  const members = findContexts(contexts, facts).flatMap(({ members }) => members)
   const replicas = members.filter(
     ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
   )
@@ -210,17 +189,18 @@ function bestSurvivor(
       scores.set(node, (scores.get(node) ?? 0) + score)
     }
   const [best] = [...scores].sort(([, a], [, b]) => b - a)
-  return facts.nodes.find(({ name }) => name === best?.[0])
+  return findNode(best?.[0], facts)
 }
 
-function outageCause({ kind, nodes, contexts }: FindingSubject, facts: ClusterFacts) {
+function outageCause(subject: FindingSubject, facts: ClusterFacts) {
+  const { kind, nodes, contexts } = subject
   const names = formatList(nodes)
   const isOne = nodes.length === 1
   const unreachable = isOne ? 'is unreachable' : 'are unreachable'
   switch (kind) {
     case 'noMajority':
       if (nodes.some(node => whyClosed(node, contexts, facts) !== undefined))
-        return closedReplicas({ nodes, contexts }, facts)
+        return closedReplicas(subject, facts)
       return {
         why: `${names} ${unreachable}, and the remaining primaries do not form a quorum`,
         remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
@@ -251,17 +231,13 @@ function outageCause({ kind, nodes, contexts }: FindingSubject, facts: ClusterFa
 }
 
 /** Describes a quorum loss in which some replicas are closed on running nodes. Each replica's reason explains how to reopen it. */
-function closedReplicas(
-  { nodes, contexts }: Pick<FindingSubject, 'nodes' | 'contexts'>,
-  facts: ClusterFacts
-) {
+function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterFacts) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)
     return reason === undefined ? `${node} is unreachable` : `${node} cannot open its replica: ${reason}`
   })
-  const affected = facts.contexts.filter(({ context }) => contexts.includes(context))
   const fallback =
-    bestSurvivor(affected, facts, false) === undefined
+    bestSurvivor(findContexts(contexts, facts), facts, false) === undefined
       ? 'see docs/how-to/recover-a-data-directory.md'
       : `recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
   return {
@@ -272,7 +248,7 @@ function closedReplicas(
 
 /** Returns why a node cannot open its replica of one of these contexts, or undefined if it reports no reason. */
 function whyClosed(node: string, contexts: readonly string[], facts: ClusterFacts): string | undefined {
-  const { failing = [] } = facts.nodes.find(({ name }) => name === node) ?? {}
+  const { failing = [] } = findNode(node, facts) ?? {}
   return failing.find(({ context, work }) => work === 'open' && contexts.includes(context))?.reason
 }
 
@@ -345,7 +321,7 @@ function describeDegradation(
 
 /** Lists each suspension reason once, with the contexts that it applies to. */
 function suspensions(contexts: readonly string[], facts: ClusterFacts): string {
-  const suspended = facts.contexts.filter(({ context }) => contexts.includes(context))
+  const suspended = findContexts(contexts, facts)
   const withReason = (reason: string | undefined) =>
     suspended.filter(one => one.deletionSuspended === reason).map(({ context }) => context)
   return [...new Set(suspended.map(({ deletionSuspended }) => deletionSuspended))]
@@ -364,15 +340,5 @@ function describeRisk(atRisk: readonly string[]): string {
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {
-  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registerCommand(node, facts)}`
-}
-
-/** Returns the command that rejoins a node to the cluster. */
-function registerCommand(name: string, facts: ClusterFacts): string {
-  const { node: self, nodes } = facts
-  const newcomer = nodes.find(node => node.name === name)
-  const member = nodes.find(node => node.name === self)
-  const port = member?.grpcInternalPort ?? INTERNAL_PORT
-  const host = `${member?.internalHostName ?? self}${port === INTERNAL_PORT ? '' : ` -p ${port}`}`
-  return `myelin register-node -S ${newcomer ? nodeUrl(newcomer, facts) : `http://${name}`} -h ${host}`
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registerCommand(node, facts.node, facts)}`
 }

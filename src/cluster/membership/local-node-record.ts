@@ -32,8 +32,7 @@ export class LocalNodeRecord {
   update(): void {
     const { admin, changes, describe, randomId, log } = this.options
     // An update would record the new journal under the old member id, whose votes were lost with the old journal.
-    if (admin.isJournalLost) return
-    if (this.options.isMoving()) return
+    if (admin.isJournalLost || this.options.isMoving()) return
     const node = describe()
     const { current } = this
     const change = this.#isChanging ? undefined : planRecordUpdate(admin.metadata, current, node)

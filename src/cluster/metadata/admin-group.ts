@@ -36,7 +36,8 @@ export type MembershipState =
   | { readonly kind: 'leaving'; readonly cluster: string | undefined; readonly asNew?: boolean }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
-type Payload = Partial<MetadataState> & {
+/** The payload of a checkpoint of `_admin`. */
+export type AdminPayload = Partial<MetadataState> & {
   readonly here?: MembershipState
   /** Contexts whose removal was still pending. Written only by release 0.3.0. */
   readonly removed?: readonly ContextRecord[]
@@ -156,7 +157,7 @@ export class AdminGroup {
     opened: OpenedGroup | undefined,
     isJournalLost = false
   ): Promise<void> {
-    const { here, removed = [], ...state } = (restored?.payload ?? {}) as Payload
+    const { here, removed = [], ...state } = (restored?.payload ?? {}) as AdminPayload
     this.#membershipState = here
     if (restored !== undefined) this.#metadata = new ClusterMetadata(state)
     this.#reportDeleted({ cluster: this.#metadata.cluster, contexts: removed })
@@ -204,7 +205,10 @@ export class AdminGroup {
    * that found a log would otherwise use the old id.
    */
   async resumeWithNewId(position: GroupPosition, createLog: () => Promise<void>): Promise<void> {
-    await this.#write(position, this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as Payload)
+    await this.#write(
+      position,
+      this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as AdminPayload
+    )
     await createLog()
     await this.#start(position)
     this.#isJournalLost = false
@@ -269,7 +273,7 @@ export class AdminGroup {
         group: ADMIN_GROUP,
         checkpointer: this.options.eventStore.checkpointer,
         refuse: () => (this.#isOpen ? undefined : 'this node is still starting'),
-        installed: (payload, position) => this.#replace(payload as Payload, position)
+        installed: (payload, position) => this.#replace(payload as AdminPayload, position)
       }),
       // A revoked token must stay revoked and a deleted context must stay deleted, even if the node restarts without a leader.
       needsDurableCommit: true,
@@ -297,7 +301,7 @@ export class AdminGroup {
   }
 
   /** Replaces the metadata with a snapshot received from a peer. */
-  #replace({ removed: _, ...payload }: Payload, { index }: GroupPosition): void {
+  #replace({ removed: _, ...payload }: AdminPayload, { index }: GroupPosition): void {
     const before = this.#metadata
     this.#metadata = new ClusterMetadata(payload)
     this.#membershipState = undefined
@@ -346,7 +350,7 @@ export class AdminGroup {
     }
   }
 
-  async #write(position: GroupPosition, payload: Payload): Promise<void> {
+  async #write(position: GroupPosition, payload: AdminPayload): Promise<void> {
     await this.options.eventStore.checkpointer.replace(ADMIN_GROUP, { position, payload })
     this.#checkpointedIndex = position.index
     this.#membershipState = payload.here
@@ -355,6 +359,6 @@ export class AdminGroup {
 
 /** Returns the id of the cluster that a node belonged to, or was joining, at a checkpoint of `_admin`. */
 export function clusterIdAt(checkpoint: GroupCheckpoint | undefined): string | undefined {
-  const { cluster, here } = (checkpoint?.payload ?? {}) as Payload
+  const { cluster, here } = (checkpoint?.payload ?? {}) as AdminPayload
   return cluster ?? (here?.kind === 'joining' ? here.cluster : undefined)
 }

@@ -1,6 +1,7 @@
 import type { AccessState, Grants } from '../../access/index.js'
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
+import type { AdminPayload } from './admin-group.js'
 import { deleteContext } from './context-changes.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { adoptNode } from './node-changes.js'
@@ -30,11 +31,7 @@ export class BackedUpMetadata {
   readonly member: number | undefined
 
   constructor({ position, payload }: GroupCheckpoint) {
-    const {
-      here: _here,
-      removed: _removed,
-      ...state
-    } = payload as MetadataState & { here?: unknown; removed?: unknown }
+    const { here: _here, removed: _removed, ...state } = payload as MetadataState & AdminPayload
     this.state = state
     this.member = memberIdAt(position)
   }

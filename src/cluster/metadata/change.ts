@@ -1,10 +1,10 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
-import type { ContextRecord, NodeAndRole, NodeDescription, RecoveryDecision } from './records.js'
+import type { ContextSettings, NodeAndRole, NodeDescription, RecoveryDecision } from './records.js'
 
 /** The initial groups, contexts, applications and users of a new cluster. Tokens and passwords are already hashed. */
 export interface ClusterTemplate {
   readonly groups: readonly { readonly name: string; readonly roles: readonly NodeAndRole[] }[]
-  readonly contexts: readonly Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>[]
+  readonly contexts: readonly ContextSettings[]
   readonly access: AccessState
 }
 

@@ -2,9 +2,10 @@ import { withoutContext } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind } from './change.js'
 import { checkNotInternal, createGroup } from './group-changes.js'
+import { replaceItem, sortedByName } from './members.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { withInitialStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
-import type { ContextRecord, MetadataState } from './records.js'
+import type { ContextRecord, ContextSettings, MetadataState } from './records.js'
 
 /** Limits on automatically balanced processors. Clients control these entries, and every node holds them in memory. */
 const BALANCED_MAX = 1000
@@ -32,8 +33,7 @@ export function updateContext(
   { name, metaData }: ChangeOfKind<'updateContext'>
 ): MetadataState {
   const record = findContext(state, name)
-  const updated = { ...record, metaData: { ...record.metaData, ...metaData } }
-  return { ...state, contexts: state.contexts.map(context => (context === record ? updated : context)) }
+  return withUpdate(state, record, { metaData: { ...record.metaData, ...metaData } })
 }
 
 /** Converts a context to a DCB context. This is irreversible. */
@@ -41,11 +41,7 @@ export function convertContext(
   state: MetadataState,
   { name }: ChangeOfKind<'convertContext'>
 ): MetadataState {
-  const record = findContext(state, name)
-  return {
-    ...state,
-    contexts: state.contexts.map(context => (context === record ? { ...record, dcb: true } : context))
-  }
+  return withUpdate(state, findContext(state, name), { dcb: true })
 }
 
 /** Turns automatic load balancing on or off for an event processor. */
@@ -65,10 +61,7 @@ export function balanceProcessor(
   )
   // Evict the oldest entry: an in-memory token store gets a new identifier on every start, and stale entries are never removed otherwise.
   const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
-  return {
-    ...state,
-    contexts: state.contexts.map(context => (context === record ? { ...record, balanced } : context))
-  }
+  return withUpdate(state, record, { balanced })
 }
 
 /** Deletes a context and the roles granted in it. An implicitly created replication group is deleted with its last context. */
@@ -100,6 +93,14 @@ function findContext(state: MetadataState, name: string): ContextRecord {
   throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
 }
 
+function withUpdate(
+  state: MetadataState,
+  record: ContextRecord,
+  fields: Partial<ContextRecord>
+): MetadataState {
+  return { ...state, contexts: replaceItem(state.contexts, record, { ...record, ...fields }) }
+}
+
 /** Creates the context's replication group if it does not exist. Otherwise `roles` is ignored, because scripts send it either way. */
 function withGroupFor(
   state: MetadataState,
@@ -118,12 +119,7 @@ function withGroupFor(
 
 function addContext(
   state: MetadataState,
-  {
-    name,
-    replicationGroup,
-    metaData,
-    dcb
-  }: Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>
+  { name, replicationGroup, metaData, dcb }: ContextSettings
 ): MetadataState {
   const { nextId, generations, contexts } = state
   const { members, revision } = state.groups.find(group => group.name === replicationGroup)!
@@ -143,6 +139,6 @@ function addContext(
     ...state,
     nextId: nextId + 1,
     generations: { ...generations, [name]: generation },
-    contexts: [...contexts, record].sort((a, b) => (a.name < b.name ? -1 : 1))
+    contexts: sortedByName([...contexts, record])
   }
 }

@@ -9,12 +9,13 @@ import {
   createMembers,
   findGroup,
   replaceItem,
+  sortedByName,
   withMember,
   withoutMember
 } from './members.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
 import { withTombstones } from './preserved-contexts.js'
-import type { ContextRecord, GroupRecord, MetadataState } from './records.js'
+import type { GroupRecord, MetadataState } from './records.js'
 
 /** Creates a replication group and assigns ids to its members. Throws AXONIQ-1305 if the group already exists. */
 export function createGroup(
@@ -29,7 +30,7 @@ export function createGroup(
   const { nextMember } = state
   const members = createMembers(roles, nextMember)
   const group: GroupRecord = { name, members, revision: 0, changedAtMs: atMs, isImplicit }
-  return withGroups({ ...state, nextMember: nextMember + roles.length }, [...state.groups, group])
+  return { ...state, nextMember: nextMember + roles.length, groups: sortedByName([...state.groups, group]) }
 }
 
 /** Deletes a replication group, its contexts, and the roles granted in them. */
@@ -39,15 +40,13 @@ export function deleteGroup(
 ): MetadataState {
   checkNotInternal(name)
   const group = findGroup(state, name)
-  const isInGroup = ({ replicationGroup }: ContextRecord) => replicationGroup === name
-  const { access } = state
-  const remaining =
-    access &&
-    state.contexts.filter(isInGroup).reduce((before, context) => withoutContext(before, context.name), access)
+  const deleted = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
+  const access =
+    state.access && deleted.reduce((before, { name }) => withoutContext(before, name), state.access)
   return {
-    ...withTombstones(state, state.contexts.filter(isInGroup), preserve),
-    ...(remaining && { access: remaining }),
-    contexts: state.contexts.filter(context => !isInGroup(context)),
+    ...withTombstones(state, deleted, preserve),
+    ...(access && { access }),
+    contexts: state.contexts.filter(({ replicationGroup }) => replicationGroup !== name),
     groups: state.groups.filter(other => other !== group)
   }
 }
@@ -100,8 +99,4 @@ export function checkNotInternal(name: string): void {
       'AXONIQ-2304',
       `${name} is reserved for internal use and cannot be changed or deleted with this command`
     )
-}
-
-function withGroups(state: MetadataState, groups: readonly GroupRecord[]): MetadataState {
-  return { ...state, groups: [...groups].sort((a, b) => (a.name < b.name ? -1 : 1)) }
 }

@@ -3,13 +3,20 @@ import { ServerError } from '../../wire/index.js'
 import { ADMIN_CONTEXT } from './names.js'
 import { type GroupRecord, type MetadataState, type NodeAndRole, storesEvents } from './records.js'
 
-const ROLES: readonly string[] = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY']
+/** The roles that a node can have in a replication group. */
+export const NODE_ROLES = [
+  'PRIMARY',
+  'MESSAGING_ONLY',
+  'ACTIVE_BACKUP',
+  'PASSIVE_BACKUP',
+  'SECONDARY'
+] as const
 const PRIORITY = 0
 
 /** Validates a role name and returns it. Throws AXONIQ-2510 if it is unknown. */
 export function checkRole(role: string): GroupRole {
-  if (ROLES.includes(role)) return role as GroupRole
-  throw new ServerError('AXONIQ-2510', `Unknown role ${role}. Valid roles are ${ROLES.join(', ')}`)
+  if (NODE_ROLES.includes(role as GroupRole)) return role as GroupRole
+  throw new ServerError('AXONIQ-2510', `Unknown role ${role}. Valid roles are ${NODE_ROLES.join(', ')}`)
 }
 
 /** Validates the initial members of a group: distinct, existing nodes with valid roles, including at least one primary. */
@@ -99,4 +106,9 @@ export function withNewRevision(group: GroupRecord, members: readonly Member[], 
 
 export function replaceItem<T>(list: readonly T[], old: T, replacement: T): T[] {
   return list.map(item => (item === old ? replacement : item))
+}
+
+/** Returns a copy of the records, sorted by name. */
+export function sortedByName<T extends { readonly name: string }>(records: readonly T[]): T[] {
+  return records.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -6,6 +6,7 @@ import {
   checkNode,
   checkNotLastPrimary,
   replaceItem,
+  sortedByName,
   withMember,
   withNewRevision,
   withoutMember
@@ -72,7 +73,7 @@ export function registerNode(state: MetadataState, change: ChangeOfKind<'registe
     return group.name === ADMIN_CONTEXT ? withNewRevision(group, group.members, atMs) : group
   })
   const nodes = state.nodes.filter(other => other !== existing)
-  return { ...state, nextMember: id + 1, groups, nodes: sorted([...nodes, { ...node, member: id }]) }
+  return { ...state, nextMember: id + 1, groups, nodes: sortedByName([...nodes, { ...node, member: id }]) }
 }
 
 /**
@@ -91,15 +92,12 @@ export function updateNodeRecord(
   const groups = state.groups.map(group => {
     const member = group.members.find(other => other.node === name)
     if (member === undefined || node.name === name) return group
-    return withNewRevision(
-      group,
-      replaceItem(group.members, member, { ...member, node: node.name }),
-      group.changedAtMs
-    )
+    const members = replaceItem(group.members, member, { ...member, node: node.name })
+    return withNewRevision(group, members, group.changedAtMs)
   })
   const { member, leaving } = existing
   const described = { ...node, member, ...(leaving && { leaving }) }
-  return { ...state, groups, nodes: sorted(replaceItem(state.nodes, existing, described)) }
+  return { ...state, groups, nodes: sortedByName(replaceItem(state.nodes, existing, described)) }
 }
 
 /**
@@ -125,7 +123,7 @@ export function moveNode(
     )
     return withNewRevision(group, members, group.changedAtMs)
   })
-  return { ...state, groups, nodes: sorted(replaceItem(state.nodes, existing, moved)) }
+  return { ...state, groups, nodes: sortedByName(replaceItem(state.nodes, existing, moved)) }
 }
 
 /** Removes a node from all groups at once. `pruneRemovedNodes` deletes its record once the removal has taken effect everywhere. */
@@ -305,8 +303,4 @@ function conflictError(existing: NodeDescription, node: NodeDescription): Server
     'AXONIQ-2500',
     `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} conflicts with ${existing.name} at ${formatAddress(existing.internalHost, existing.internalPort)}, which is already in this cluster. Every node needs a unique name (axoniq.axonserver.name) and a unique internal address`
   )
-}
-
-function sorted(nodes: readonly NodeRecord[]): NodeRecord[] {
-  return [...nodes].sort((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -1,5 +1,8 @@
 // This file has no imports, so that the dashboard page can use the type without pulling in Node.js types.
 
+/** The default of `axoniq.axonserver.internal-port`. */
+export const DEFAULT_INTERNAL_PORT = 8224
+
 /** A cluster node, as reported to operators and clients. */
 export interface NodeInfo {
   readonly name: string

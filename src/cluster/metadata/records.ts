@@ -80,6 +80,9 @@ export interface ContextRecord {
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
 }
 
+/** The fields of a context that its creator chooses. */
+export type ContextSettings = Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>
+
 /** A deleted context whose event stores were preserved. */
 export interface PreservedContext {
   readonly name: string

@@ -1,7 +1,7 @@
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind } from './change.js'
 import { DELETES_LAST_COPY } from './context-properties.js'
-import { checkNode, findGroup, replaceItem, withNewRevision } from './members.js'
+import { checkNode, findGroup, replaceItem, sortedByName, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
 
 /** Applies separately to cluster and context recoveries, so that context recoveries never evict the id of a lost cluster. */
@@ -35,9 +35,7 @@ export function continueContexts(
   const continued = { member, firstNewId: state.nextMember, dropped: dropped.map(({ id }) => id) }
   return {
     ...withRecovery(state, { ...recovery, node, without: dropped.map(other => other.node) }),
-    groups: isWhole
-      ? replaceItem(state.groups, group, alone)
-      : [...state.groups, alone].sort((a, b) => (a.name < b.name ? -1 : 1)),
+    groups: isWhole ? replaceItem(state.groups, group, alone) : sortedByName([...state.groups, alone]),
     contexts: state.contexts.map(context =>
       names.has(context.name) ? { ...asRecovered(context), replicationGroup: alone.name, continued } : context
     )

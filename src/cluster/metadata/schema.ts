@@ -85,10 +85,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   access: {
     kind: 1,
     change: {
-      saveApplication: {
-        kind: 1,
-        application: APPLICATION
-      },
+      saveApplication: { kind: 1, application: APPLICATION },
       renewToken: { kind: 1, name: 1, ...TOKEN },
       deleteApplication: { kind: 1, name: 1 },
       saveUser: { kind: 1, user: USER },

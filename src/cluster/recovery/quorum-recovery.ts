@@ -46,11 +46,8 @@ export class QuorumRecovery {
 
   /** Returns what `recover` would do, without changing anything. Rejects with AXONIQ-2311 if recovery is not possible or not needed. */
   async preview(scope: RecoveryScope): Promise<RecoveryPreview> {
-    const {
-      node,
-      admin: { metadata },
-      rpc
-    } = this.options
+    const { node, rpc } = this.options
+    const { metadata } = this.options.admin
     const { records, replicas } = this.#plan(scope)
     const members = metadata.membersOf(isCluster(scope) ? metadata.admin : records[0]!)
     const without = members
@@ -127,17 +124,14 @@ export class QuorumRecovery {
   }
 
   #plan(scope: RecoveryScope) {
-    const {
-      admin: { metadata, corruption, isOpen },
-      eventStore
-    } = this.options
+    const { metadata, corruption, isOpen } = this.options.admin
     if (this.#isBusy || !isOpen)
       throw rejection(
         'this node is still starting, or a recovery is already in progress. Wait for it to finish'
       )
     if (metadata.cluster === undefined)
       throw rejection('this node is not in a cluster. Send the request to a node that still has its data')
-    const obstacle = corruption ?? eventStore.lowDiskSpaceReason
+    const obstacle = corruption ?? this.options.eventStore.lowDiskSpaceReason
     if (obstacle !== undefined) throw rejection(obstacle)
     const isAdminWorking = this.#withQuorum([metadata.admin]).length > 0
     if (isCluster(scope) && isAdminWorking)
@@ -153,10 +147,7 @@ export class QuorumRecovery {
   }
 
   #lostContexts({ context, replicationGroup }: RecoveryScope): ContextRecord[] {
-    const {
-      node,
-      admin: { metadata }
-    } = this.options
+    const { metadata } = this.options.admin
     if (context !== undefined && replicationGroup !== undefined)
       throw rejection('specify either a context or a replication group, not both')
     if (replicationGroup !== undefined) findGroup(metadata.snapshot(), replicationGroup)
@@ -175,7 +166,7 @@ export class QuorumRecovery {
     const usable = lost.filter(record => stored.has(record.name) && this.#ownIdIn(record) !== undefined)
     if (usable.length === 0)
       throw rejection(
-        `${node} has no usable replica of ${context ?? replicationGroup}. Use -S to send the request to a node that has one`
+        `${this.options.node} has no usable replica of ${context ?? replicationGroup}. Use -S to send the request to a node that has one`
       )
     // A node has a single member id per replication group.
     return usable.filter(record => this.#ownIdIn(record) === this.#ownIdIn(usable[0]!))

@@ -151,7 +151,7 @@ export class ClusterRepair {
   ): Promise<RepairDirectory | undefined> {
     if (path === undefined) return undefined
     const directories = [join(path, 'contexts', directory), path]
-    if (await this.integrity.hasEventFiles(directories)) return { path: path, directories }
+    if (await this.integrity.hasEventFiles(directories)) return { path, directories }
     throw new ServerError(
       'AXONIQ-2100',
       `${this.options.node} found no event files in ${directories.join(' or ')}. Specify a backup of ${name}, or a directory with its event files, as a path on that node`
@@ -208,15 +208,16 @@ export class ClusterRepair {
   /** Returns the other members, including those that are being removed. A closed replica knows only the members listed in the metadata. */
   #members(context: ContextName): PeerRecordSource[] {
     const { metadata, consensus, runningOn, node: self } = this.options
+    // A single node may have been renamed, in which case its own member would look like a peer.
+    if (metadata().nodes.length <= 1) return []
     const record = metadata().find(context.name)
     const members = [
       ...(record?.group === context.group ? metadata().membersOf(record) : []),
       ...(consensus.membershipOf(context.group)?.members ?? [])
     ]
-    // A single node may have been renamed, in which case its own member would look like a peer.
-    const others = metadata().nodes.length > 1 ? members.filter(({ role }) => storesEvents(role)) : []
+    const others = members.filter(({ role }) => storesEvents(role))
     // A closed replica does not know the actual members, and a departing member may hold the last intact copy.
-    const running = metadata().nodes.length > 1 ? runningOn(context.group) : []
+    const running = runningOn(context.group)
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
     return [...nodes].map(node => new PeerRecordSource(this.options.rpc, node, context))
   }

@@ -75,12 +75,8 @@ export class PeerRecordSource implements RecordSource {
   }
 
   records(token: number, offset: number, length: number): Promise<Buffer> {
-    return this.#read(RepairRpc.records, {
-      ...this.#source,
-      token,
-      offset,
-      length: Math.min(length, RECORDS_BYTES_MAX)
-    })
+    const request = { ...this.#source, token, offset, length: Math.min(length, RECORDS_BYTES_MAX) }
+    return this.#read(RepairRpc.records, request)
   }
 
   shifts({ segment, nextToken, version }: Omit<ShiftsRequest, keyof SourceName>): Promise<Buffer> {

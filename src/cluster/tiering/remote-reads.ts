@@ -58,13 +58,8 @@ export class RemoteReads {
     { name, group }: ContextName,
     { summary, target, position, firstReplica, signal }: OffloadedRead
   ): Promise<void> {
-    const {
-      clock,
-      connected,
-      node: self,
-      eventStore,
-      secondaryTimeoutMs = defaultNumber('myelin.event.secondary-timeout')
-    } = this.options
+    const { clock, connected, node: self, eventStore } = this.options
+    const { secondaryTimeoutMs = defaultNumber('myelin.event.secondary-timeout') } = this.options
     const call = { name, group, summary, position, length: target.length }
     const deadlineMs = clock.monotonicMs() + secondaryTimeoutMs
     const reasons = new Map<string, string>()

@@ -1,7 +1,7 @@
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { Backups } from '../../../plugins/backup/backups.js'
 import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
-import { Restore } from '../../../plugins/backup/restore.js'
+import { restoreAsNewCluster } from '../../../plugins/backup/restore.js'
 import type { RestoreOptions } from '../../../plugins/backup/restored-files.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
@@ -77,12 +77,12 @@ export class BackupVolume {
   /** Restores a backup to the disk of a node that will bootstrap a new cluster. */
   async restore(name: string, node: string, disk = new MemoryDisk()): Promise<MemoryDisk> {
     const ports = { grpcPort: 8124, httpPort: 8024, internalPort: 8224 }
-    await new Restore({
+    await restoreAsNewCluster({
       ...(await this.restoreOptions(name, disk)),
       store: disk.store.attach(),
       node: { name: node, host: 'localhost', internalHost: node, ...ports, tags: {}, disk: 0 },
       randomId: () => `restored-${node}`
-    }).run()
+    })
     return disk
   }
 

@@ -1,6 +1,6 @@
 import type { ApplicationJson, ClientJson, SaveApplicationBody } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { byName, fittedTable, table } from './table.js'
+import { byName, fittedTable, sortedTable } from './table.js'
 
 export const applications: AdminCommand = {
   name: 'applications',
@@ -10,18 +10,13 @@ export const applications: AdminCommand = {
   example: 'applications',
   run: (_args, client) =>
     client.list<ApplicationJson>('/v1/public/applications', listed =>
-      table(
-        [20, 60, 20],
-        [
-          ['Name', 'Description', 'Roles'],
-          ...[...listed]
-            .sort(byName(({ name }) => name))
-            .map(({ name, description, roles }) => [
-              name,
-              description ?? '',
-              roles.map(grant => `${grant.context}{${grant.roles.join(',')}}`).join(',')
-            ])
-        ]
+      sortedTable(
+        { Name: 20, Description: 60, Roles: 20 },
+        listed.map(({ name, description, roles }) => [
+          name,
+          description ?? '',
+          roles.map(grant => `${grant.context}{${grant.roles.join(',')}}`).join(',')
+        ])
       )
     )
 }

@@ -2,7 +2,7 @@ import type { NodeJson } from '../../../api/index.js'
 import type { HealthReport } from '../../../cluster/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { type AdminClient, HttpStatusError } from './admin-client.js'
-import { byName, table } from './table.js'
+import { sortedTable } from './table.js'
 
 /** Prints the table to standard output, where scripts parse it, and any health findings to standard error. */
 export const cluster: AdminCommand = {
@@ -14,14 +14,9 @@ export const cluster: AdminCommand = {
   failureCode: 1,
   run: async (_args, client, warn) => {
     const text = await client.list<NodeJson>('/v1/public', nodes =>
-      table(
-        [40, 40, -10, -10, 0],
-        [
-          ['Name', 'Hostname', 'gRPC Port', 'HTTP Port', 'Connected'],
-          ...[...nodes]
-            .sort(byName(({ name }) => name))
-            .map(node => [node.name, node.hostName, node.grpcPort, node.httpPort, node.connected ? '*' : ''])
-        ]
+      sortedTable(
+        { Name: 40, Hostname: 40, 'gRPC Port': -10, 'HTTP Port': -10, Connected: 0 },
+        nodes.map(node => [node.name, node.hostName, node.grpcPort, node.httpPort, node.connected ? '*' : ''])
       )
     )
     for (const finding of await findings(client)) warn(formatFinding(finding))

@@ -2,15 +2,18 @@ import type { ContextJson, CreateContextBody } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
 import {
+  addMember,
+  CONTEXT_OPTION,
   describeEventDeletion,
   MEMBER_OPTIONS,
+  NODE_OPTION,
   PRESERVE_OPTION,
   parseMembers,
   preserveQuery,
-  queryString,
-  ROLE_OPTION
+  ROLE_OPTION,
+  removeMember
 } from './members.js'
-import { byName, formatMembers, table } from './table.js'
+import { formatMembers, sortedTable } from './table.js'
 
 export const contexts: AdminCommand = {
   name: 'contexts',
@@ -20,19 +23,9 @@ export const contexts: AdminCommand = {
   example: 'contexts',
   run: (_args, client) =>
     client.list<ContextJson>('/v1/public/context', listed =>
-      table(
-        [20, 20, 20, 60],
-        [
-          ['Name', 'Leader', 'Replication Group', 'Members'],
-          ...[...listed]
-            .sort(byName(({ context }) => context))
-            .map(context => [
-              context.context,
-              context.leader,
-              context.replicationGroup,
-              formatMembers(context)
-            ])
-        ]
+      sortedTable(
+        { Name: 20, Leader: 20, 'Replication Group': 20, Members: 60 },
+        listed.map(one => [one.context, one.leader, one.replicationGroup, formatMembers(one)])
       )
     )
 }
@@ -44,7 +37,7 @@ export const registerContext: AdminCommand = {
   description:
     'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created from the given nodes or, if none are given, from all admin nodes as PRIMARY.',
   options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    CONTEXT_OPTION,
     { flags: '-g, --replication-group <name>', description: 'name of an existing or new replication group' },
     { flags: '--dcb', description: 'create a DCB context, which Axon Framework 5 requires' },
     ...MEMBER_OPTIONS,
@@ -76,7 +69,7 @@ export const updateContext: AdminCommand = {
   description:
     'Properties that you do not specify are left unchanged. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see docs/concepts/retention.md.',
   options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    CONTEXT_OPTION,
     { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }
   ],
   example: 'update-context -c orders -prop event.retention-time=30d',
@@ -93,10 +86,7 @@ export const convertContext: AdminCommand = {
   summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
   description:
     'The context stays available, and keeps its events, tokens and snapshots. New aggregate events get their position as their sequence number, so sequence numbers will have gaps. Read docs/how-to/migrate-to-axon-framework-5.md first.',
-  options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
-    YES_OPTION
-  ],
+  options: [CONTEXT_OPTION, YES_OPTION],
   example: 'convert-context -c orders',
   run: async (args, client) => {
     const context = args.required('context')
@@ -114,11 +104,7 @@ export const deleteContext: AdminCommand = {
   name: 'delete-context',
   group: 'Context',
   summary: 'delete a context and all of its events',
-  options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
-    PRESERVE_OPTION,
-    YES_OPTION
-  ],
+  options: [CONTEXT_OPTION, PRESERVE_OPTION, YES_OPTION],
   example: 'delete-context -c orders',
   run: async (args, client) => {
     const name = args.required('context')
@@ -134,17 +120,9 @@ export const addNodeToContext: AdminCommand = {
   summary: 'add a node to a context, or change its role',
   description:
     "The node joins the context's replication group, and therefore every context in that group. To change the role, run the command again with a different one.",
-  options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
-    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
-    ROLE_OPTION
-  ],
+  options: [CONTEXT_OPTION, NODE_OPTION, ROLE_OPTION],
   example: 'add-node-to-context -c orders -n node-3 -r MESSAGING_ONLY',
-  run: async (args, client) => {
-    const [where, node] = [args.required('context'), args.required('node')].map(encodeURIComponent)
-    const path = `/v1/context/${where}/${node}`
-    return `${await client.change('POST', path + queryString({ role: args.text('role') }))}\n`
-  }
+  run: (args, client) => addMember('/v1/context', args.required('context'), args, client)
 }
 
 export const deleteNodeFromContext: AdminCommand = {
@@ -152,16 +130,7 @@ export const deleteNodeFromContext: AdminCommand = {
   group: 'Context',
   summary: 'remove a node from a context',
   description: "The node leaves the context's replication group, and therefore every context in that group.",
-  options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
-    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
-    PRESERVE_OPTION
-  ],
+  options: [CONTEXT_OPTION, NODE_OPTION, PRESERVE_OPTION],
   example: 'delete-node-from-context -c orders -n node-3',
-  run: async (args, client) => {
-    const [where, node] = [args.required('context'), args.required('node')].map(encodeURIComponent)
-    const path = `/v1/context/${where}/${node}`
-    await client.change('DELETE', path + preserveQuery(args))
-    return ''
-  }
+  run: (args, client) => removeMember('/v1/context', args.required('context'), args, client)
 }

@@ -1,5 +1,6 @@
 import type { MemberJson } from '../../../api/index.js'
 import type { OptionDefinition, ParsedArguments } from '../../options.js'
+import type { AdminClient } from './admin-client.js'
 
 /** Maps each member option to the role that it assigns. */
 const ROLES = {
@@ -8,6 +9,18 @@ const ROLES = {
   'passive-backup': 'PASSIVE_BACKUP',
   'messaging-only': 'MESSAGING_ONLY',
   secondary: 'SECONDARY'
+}
+
+export const CONTEXT_OPTION: OptionDefinition = {
+  flags: '-c, --context <name>',
+  description: 'name of the context',
+  isRequired: true
+}
+
+export const NODE_OPTION: OptionDefinition = {
+  flags: '-n, --node <name>',
+  description: 'name of the node',
+  isRequired: true
 }
 
 export const MEMBER_OPTIONS: readonly OptionDefinition[] = [
@@ -42,6 +55,22 @@ export function parseMembers(args: ParsedArguments): MemberJson[] {
   const twice = members.find(({ node }, i) => members.findIndex(other => other.node === node) !== i)
   if (twice !== undefined) throw new Error(`${twice.node} is listed twice; a node can have only one role`)
   return members
+}
+
+/** Adds `--node` to the context or replication group `name`, in the REST collection at `path`. Resolves with the text to print. */
+export async function addMember(path: string, name: string, args: ParsedArguments, client: AdminClient) {
+  const query = queryString({ role: args.text('role') })
+  return `${await client.change('POST', memberPath(path, name, args) + query)}\n`
+}
+
+/** Like `addMember`, but removes the node. */
+export async function removeMember(path: string, name: string, args: ParsedArguments, client: AdminClient) {
+  await client.change('DELETE', memberPath(path, name, args) + preserveQuery(args))
+  return ''
+}
+
+function memberPath(path: string, name: string, args: ParsedArguments): string {
+  return `${path}/${encodeURIComponent(name)}/${encodeURIComponent(args.required('node'))}`
 }
 
 /** Builds a URL query string, including the `?`, from the defined values. Returns an empty string if there are none. */

@@ -1,7 +1,7 @@
 import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
 import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { promptForName } from './confirm-name.js'
+import { promptForName, YES_OPTION } from './confirm-name.js'
 
 const PATH = '/v1/quarantine'
 /** A long timeout, because the first listing reads the newest file of every entry. */
@@ -50,7 +50,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
     summary: 'permanently delete a quarantine entry',
     description: 'This cannot be undone, and the entry may hold the last copy of some events.',
     operands: OPERANDS,
-    options: [{ flags: '--yes', description: 'skip the confirmation prompt' }],
+    options: [YES_OPTION],
     example: 'quarantine purge orders.member-4',
     run: async (args, client) => {
       const id = args.operands[0]!
@@ -76,16 +76,8 @@ function pathOf([id]: readonly string[]): string {
   return `${PATH}/${encodeURIComponent(id!)}`
 }
 
-function describe({
-  id,
-  context,
-  reason,
-  atMs,
-  bytes,
-  firstToken,
-  lastToken,
-  keptBecause
-}: QuarantineStatus): string {
+function describe(entry: QuarantineStatus): string {
+  const { id, context, reason, atMs, bytes, firstToken, lastToken, keptBecause } = entry
   const tokens = firstToken === undefined ? '' : `, tokens ${firstToken} to ${lastToken}`
   const since = atMs === 0 ? '' : ` at ${new Date(atMs).toISOString()}`
   return `${id}\n  context ${context}${tokens}, ${(bytes / 1e6).toFixed(1)} MB, ${reason}${since}\n  retained because ${keptBecause}\n`

@@ -2,7 +2,7 @@ import type { RecoveryPreview, RecoveryRecord, ReplicaSummary } from '../../../c
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import { promptForName } from './confirm-name.js'
+import { promptForName, YES_OPTION } from './confirm-name.js'
 import { queryString } from './members.js'
 import { fittedTable } from './table.js'
 
@@ -22,7 +22,7 @@ export const quorumRecovery: AdminCommand = {
       description: 'recover only the contexts of this replication group'
     },
     { flags: '--dry-run', description: 'show what would happen without changing anything' },
-    { flags: '--yes', description: 'skip the confirmation prompt' }
+    YES_OPTION
   ],
   example: 'continue-alone --dry-run',
   run: async (args, client) => recover(args, client)

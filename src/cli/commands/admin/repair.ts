@@ -1,6 +1,7 @@
 import type { RepairBody, RepairResult } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
+import { CONTEXT_OPTION } from './members.js'
 import { describeCorruption } from './scrub.js'
 
 export const repair: AdminCommand = {
@@ -10,7 +11,7 @@ export const repair: AdminCommand = {
   description:
     'Nodes repair each other automatically, so you need this command only if no replica has the events intact. Send it to the node that "myelin status" names, and read docs/how-to/repair-corruption.md first. The exit code is 1 if any corruption remains.',
   options: [
-    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    CONTEXT_OPTION,
     {
       flags: '--from <directory>',
       description:

@@ -1,16 +1,26 @@
 import type { CreateGroupBody, GroupJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
+import type { OptionDefinition } from '../../options.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
 import {
+  addMember,
   describeEventDeletion,
   MEMBER_OPTIONS,
+  NODE_OPTION,
   PRESERVE_OPTION,
   parseMembers,
   preserveQuery,
   queryString,
-  ROLE_OPTION
+  ROLE_OPTION,
+  removeMember
 } from './members.js'
-import { byName, formatMembers, table } from './table.js'
+import { formatMembers, sortedTable } from './table.js'
+
+const GROUP_OPTION: OptionDefinition = {
+  flags: '-g, --replication-group <name>',
+  description: 'name of the replication group',
+  isRequired: true
+}
 
 export const replicationGroups: AdminCommand = {
   name: 'replication-groups',
@@ -20,14 +30,9 @@ export const replicationGroups: AdminCommand = {
   example: 'replication-groups',
   run: (_args, client) =>
     client.list<GroupJson>('/v1/public/replicationgroups', groups =>
-      table(
-        [20, 20, 60],
-        [
-          ['Name', 'Leader', 'Members'],
-          ...[...groups]
-            .sort(byName(({ name }) => name))
-            .map(group => [group.name, group.leader, formatMembers(group)])
-        ]
+      sortedTable(
+        { Name: 20, Leader: 20, Members: 60 },
+        groups.map(group => [group.name, group.leader, formatMembers(group)])
       )
     )
 }
@@ -37,11 +42,7 @@ export const registerReplicationGroup: AdminCommand = {
   group: 'Replication group',
   summary: 'create a replication group',
   options: [
-    {
-      flags: '-g, --replication-group <name>',
-      description: 'name of the replication group',
-      isRequired: true
-    },
+    GROUP_OPTION,
     ...MEMBER_OPTIONS.map(option => ({ ...option, isRequired: option.flags.startsWith('-n') }))
   ],
   example: 'register-replication-group -g sales -n node-1,node-2,node-3 -p backup-1',
@@ -61,15 +62,7 @@ export const deleteReplicationGroup: AdminCommand = {
   name: 'delete-replication-group',
   group: 'Replication group',
   summary: 'delete a replication group, its contexts and all of their events',
-  options: [
-    {
-      flags: '-g, --replication-group <name>',
-      description: 'name of the replication group',
-      isRequired: true
-    },
-    PRESERVE_OPTION,
-    YES_OPTION
-  ],
+  options: [GROUP_OPTION, PRESERVE_OPTION, YES_OPTION],
   example: 'delete-replication-group -g sales',
   run: async (args, client) => {
     const name = args.required('replication-group')
@@ -87,43 +80,19 @@ export const addNodeToReplicationGroup: AdminCommand = {
   name: 'add-node-to-replication-group',
   group: 'Replication group',
   summary: 'add a node to a replication group, or change its role',
-  options: [
-    {
-      flags: '-g, --replication-group <name>',
-      description: 'name of the replication group',
-      isRequired: true
-    },
-    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
-    ROLE_OPTION
-  ],
+  options: [GROUP_OPTION, NODE_OPTION, ROLE_OPTION],
   example: 'add-node-to-replication-group -g sales -n node-3',
-  run: async (args, client) => {
-    const [where, node] = [args.required('replication-group'), args.required('node')].map(encodeURIComponent)
-    const path = `/v1/replicationgroups/${where}/${node}`
-    return `${await client.change('POST', path + queryString({ role: args.text('role') }))}\n`
-  }
+  run: (args, client) => addMember('/v1/replicationgroups', args.required('replication-group'), args, client)
 }
 
 export const deleteNodeFromReplicationGroup: AdminCommand = {
   name: 'delete-node-from-replication-group',
   group: 'Replication group',
   summary: 'remove a node from a replication group',
-  options: [
-    {
-      flags: '-g, --replication-group <name>',
-      description: 'name of the replication group',
-      isRequired: true
-    },
-    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
-    PRESERVE_OPTION
-  ],
+  options: [GROUP_OPTION, NODE_OPTION, PRESERVE_OPTION],
   example: 'delete-node-from-replication-group -g sales -n node-3',
-  run: async (args, client) => {
-    const [where, node] = [args.required('replication-group'), args.required('node')].map(encodeURIComponent)
-    const path = `/v1/replicationgroups/${where}/${node}`
-    await client.change('DELETE', path + preserveQuery(args))
-    return ''
-  }
+  run: (args, client) =>
+    removeMember('/v1/replicationgroups', args.required('replication-group'), args, client)
 }
 
 export const transferLeadership: AdminCommand = {
@@ -132,11 +101,7 @@ export const transferLeadership: AdminCommand = {
   summary: 'transfer the leadership of a replication group to another node',
   description: 'Useful before shutting down a machine, for example. Prints the new leader.',
   options: [
-    {
-      flags: '-g, --replication-group <name>',
-      description: 'name of the replication group',
-      isRequired: true
-    },
+    GROUP_OPTION,
     {
       flags: '-n, --node <name>',
       description: 'the primary node that should become leader (default: the best candidate)'

@@ -10,6 +10,17 @@ export function table(widths: readonly number[], rows: readonly (readonly unknow
   return rows.map(row => `${row.map((value, i) => cell(value, widths[i]!)).join(' ')}\n`).join('')
 }
 
+/** Like `table`, with a line of headings and the rows sorted by their first cell. `columns` maps each heading to its width. */
+export function sortedTable(
+  columns: Readonly<Record<string, number>>,
+  rows: readonly (readonly unknown[])[]
+): string {
+  return table(Object.values(columns), [
+    Object.keys(columns),
+    ...rows.toSorted(byName(row => String(row[0])))
+  ])
+}
+
 /** Like `table`, but sizes each column to fit its cells. */
 export function fittedTable(rows: readonly (readonly unknown[])[]): string {
   const widths = rows[0]!.map(

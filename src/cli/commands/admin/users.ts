@@ -1,7 +1,7 @@
 import type { SaveUserBody, UserJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { promptForPassword } from './password-prompt.js'
-import { byName, table } from './table.js'
+import { sortedTable } from './table.js'
 
 export const users: AdminCommand = {
   name: 'users',
@@ -11,9 +11,9 @@ export const users: AdminCommand = {
   example: 'users',
   run: (_args, client) =>
     client.list<UserJson>('/v1/public/users', listed =>
-      table(
-        [60],
-        [['Name'], ...[...listed].sort(byName(({ userName }) => userName)).map(({ userName }) => [userName])]
+      sortedTable(
+        { Name: 60 },
+        listed.map(({ userName }) => [userName])
       )
     )
 }

@@ -15,7 +15,8 @@ import type { ClusterTemplate } from '../change.js'
 import { checkProperties } from '../context-properties.js'
 import { checkRole } from '../members.js'
 import { ADMIN_CONTEXT, checkName } from '../names.js'
-import type { NodeAddress, NodeAndRole } from '../records.js'
+import { DEFAULT_INTERNAL_PORT } from '../node-info.js'
+import { type ContextSettings, type NodeAddress, type NodeAndRole, peerAddress } from '../records.js'
 import { TemplateValue } from './template-value.js'
 
 /** The validated contents of `cluster-template.yml`. */
@@ -24,8 +25,6 @@ export interface ParsedTemplate {
   readonly first: PeerAddress
   readonly template: ClusterTemplate
 }
-
-const INTERNAL_PORT = 8224
 
 /**
  * Parses `cluster-template.yml` for the node `own`. Returns undefined if the text contains no template. Throws on the first error, naming
@@ -39,21 +38,11 @@ export async function readTemplate(
   const root = (await TemplateValue.parse(file, text)).find('axoniq.axonserver.cluster-template')
   if (root === undefined) return undefined
   // Different versions of Axon Server spell this key in three different ways.
-  const {
-    first: firstValue,
-    applications,
-    users,
-    ...lists
-  } = root.fields(
-    'first',
-    'replicationGroups',
-    'replicationsGroups',
-    'replicationGroup',
-    'applications',
-    'users'
-  )
+  const groupKeys = ['replicationGroups', 'replicationsGroups', 'replicationGroup'] as const
+  const fields = root.fields('first', ...groupKeys, 'applications', 'users')
+  const { first: firstValue, applications, users } = fields
   const first = readFirst(firstValue, own)
-  const { groups, contexts } = readGroups(Object.values(lists).flatMap(list => list.items()))
+  const { groups, contexts } = readGroups(groupKeys.flatMap(key => fields[key].items()))
   const admins = groups.find(({ name }) => name === ADMIN_CONTEXT)?.roles
   const isFirst = isSameHost(first.host, own.internalHost) && first.port === own.internalPort
   if (isFirst && admins?.every(({ node, role }) => node !== own.name || role !== 'PRIMARY'))
@@ -67,14 +56,14 @@ export async function readTemplate(
 function readFirst(value: TemplateValue, own: NodeAddress): PeerAddress {
   const address = parseAddress(value.text())
   if (address === undefined) throw value.error('expected host or host:port')
-  const first = { port: INTERNAL_PORT, ...address }
+  const first = { port: DEFAULT_INTERNAL_PORT, ...address }
   const isOwnName = first.host === own.name && (address.port ?? own.internalPort) === own.internalPort
-  return isOwnName ? { host: own.internalHost, port: own.internalPort } : first
+  return isOwnName ? peerAddress(own) : first
 }
 
 function readGroups(items: readonly TemplateValue[]): Omit<ClusterTemplate, 'access'> {
   const groups: ClusterTemplate['groups'][number][] = []
-  const contexts: ClusterTemplate['contexts'][number][] = []
+  const contexts: ContextSettings[] = []
   for (const item of items) {
     const group = item.fields('name', 'roles', 'contexts')
     const replicationGroup = newName(group.name, groups)
@@ -91,12 +80,7 @@ function readGroups(items: readonly TemplateValue[]): Omit<ClusterTemplate, 'acc
       context.metaData.check(() => checkProperties(metaData))
       const dcb = context.dcbContext.text('false')
       if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.error('expected true or false')
-      contexts.push({
-        name,
-        replicationGroup,
-        metaData,
-        ...(dcb === 'true' && { dcb: true })
-      })
+      contexts.push({ name, replicationGroup, metaData, ...(dcb === 'true' && { dcb: true }) })
     }
   }
   return { groups, contexts }
@@ -127,13 +111,8 @@ async function readAccess(
     access = item.check(() => applyAccessChange(access, accessChange, name => contexts.includes(name)))
   }
   for (const item of applications.items()) {
-    const { name, description, token, roles, metaData } = item.fields(
-      'name',
-      'description',
-      'token',
-      'roles',
-      'metaData'
-    )
+    const fields = item.fields('name', 'description', 'token', 'roles', 'metaData')
+    const { name, description, token, roles, metaData } = fields
     const application = {
       name: newName(name, access.applications),
       description: description.text(''),

@@ -84,21 +84,13 @@ export class QuarantineManager {
   async list(): Promise<QuarantineStatus[]> {
     await this.#refresh()
     const statuses: QuarantineStatus[] = []
-    for (const progress of [...this.#entries.values()]) {
-      const { id, context, reason, directory, atMs } = progress.entry
+    for (const state of [...this.#entries.values()]) {
+      const { id, context, reason, directory, atMs } = state.entry
       // The entry may be purged while it is being read.
-      const { ranges = [] } = (await this.#eventsOf(progress).catch(() => undefined)) ?? {}
+      const { ranges = [] } = (await this.#eventsOf(state).catch(() => undefined)) ?? {}
       const tokens = ranges.length > 0 && { firstToken: ranges[0]!.from, lastToken: ranges.at(-1)!.to - 1 }
-      statuses.push({
-        id,
-        context,
-        reason,
-        directory,
-        atMs,
-        bytes: progress.bytes,
-        ...tokens,
-        keptBecause: progress.keptBecause
-      })
+      const { bytes, keptBecause } = state
+      statuses.push({ id, context, reason, directory, atMs, bytes, ...tokens, keptBecause })
     }
     return statuses
   }
@@ -118,7 +110,7 @@ export class QuarantineManager {
   async restore(id: string, context: string): Promise<RestoredEntry> {
     const { metadata, eventStore, log } = this.options
     checkName(context)
-    const progress = await this.#find(id)
+    const state = await this.#find(id)
     if (
       metadata().find(context) !== undefined ||
       (await eventStore.preserved.findRestored(context)) !== undefined
@@ -127,9 +119,9 @@ export class QuarantineManager {
         'AXONIQ-1304',
         `A context or a restored store named ${context} already exists. Nothing was changed: choose a different name`
       )
-    return this.#locked(progress, async () => {
+    return this.#locked(state, async () => {
       const { nextToken, ...store } = await eventStore.quarantineReader
-        .restore(progress.entry, context)
+        .restore(state.entry, context)
         .catch((error: unknown) => {
           if (!(error instanceof StorageCorruptionError)) throw error
           throw new ServerError(
@@ -166,11 +158,11 @@ export class QuarantineManager {
     const { clock, log } = this.options
     try {
       await this.#refresh()
-      for (const progress of [...this.#entries.values()]) {
-        const isDue = clock.monotonicMs() >= progress.dueMs || this.#dispositionOf(progress.entry) === 'erase'
-        if (this.#nextPoll.isStopped || progress.isLocked || !isDue) continue
-        progress.keptBecause = (await this.#expire(progress).catch(reasonOf)) ?? ''
-        progress.dueMs = clock.monotonicMs() + Math.min(POLL_MS * 2 ** progress.attempts++, BACKOFF_MS_MAX)
+      for (const state of [...this.#entries.values()]) {
+        const isDue = clock.monotonicMs() >= state.dueMs || this.#dispositionOf(state.entry) === 'erase'
+        if (this.#nextPoll.isStopped || state.isLocked || !isDue) continue
+        state.keptBecause = (await this.#expire(state).catch(reasonOf)) ?? ''
+        state.dueMs = clock.monotonicMs() + Math.min(POLL_MS * 2 ** state.attempts++, BACKOFF_MS_MAX)
       }
     } catch (error) {
       log.debug({ reason: reasonOf(error) }, 'failed to list the quarantine')
@@ -200,32 +192,32 @@ export class QuarantineManager {
     }
   }
 
-  async #eventsOf(progress: EntryState): Promise<QuarantinedEvents> {
+  async #eventsOf(state: EntryState): Promise<QuarantinedEvents> {
     const { eventStore } = this.options
     // Retention may reclaim files from the entry, and an operator may add some.
-    const files = await eventStore.quarantine.eventFiles(progress.entry.directory)
-    if (!isDeepStrictEqual(files, progress.events?.files))
-      progress.events = { files, ...(await eventStore.quarantineReader.findEvents(progress.entry)) }
-    return progress.events!
+    const files = await eventStore.quarantine.eventFiles(state.entry.directory)
+    if (!isDeepStrictEqual(files, state.events?.files))
+      state.events = { files, ...(await eventStore.quarantineReader.findEvents(state.entry)) }
+    return state.events!
   }
 
   /** Purges the entry if there is evidence that this is safe. Otherwise resolves with the reason for retaining it. */
-  async #expire(progress: EntryState): Promise<string | undefined> {
-    const { entry } = progress
+  async #expire(state: EntryState): Promise<string | undefined> {
+    const { entry } = state
     const { contextId, member } = entry
     if (!entry.isComplete) return UNFINISHED
     if (entry.cluster === undefined || contextId === undefined)
       return 'the context that the files belonged to is unknown'
     const order = this.#dispositionOf(entry)
-    if (order !== undefined) return order === 'erase' ? this.#purge(progress, { kind: 'ordered' }) : PRESERVED
+    if (order !== undefined) return order === 'erase' ? this.#purge(state, { kind: 'ordered' }) : PRESERVED
     if (entry.reason === 'superseded') return 'it may hold data that was lost in a quorum-loss recovery'
 
-    const events = await this.#eventsOf(progress)
+    const events = await this.#eventsOf(state)
     const { ranges, last, corruptFile } = events
     if (corruptFile !== undefined) return `${corruptFile} is corrupt, so its events cannot be compared`
-    if (ranges.length === 0) return this.#purge(progress, { kind: 'empty' })
+    if (ranges.length === 0) return this.#purge(state, { kind: 'empty' })
     const { cluster, nodes } = this.#attesters(entry)
-    const isDoubtful = (range: QuarantinedRange) => Number(range === progress.doubtful)
+    const isDoubtful = (range: QuarantinedRange) => Number(range === state.doubtful)
     const attested: Attested[] = []
     for (const range of ranges.toReversed().sort((a, b) => isDoubtful(b) - isDoubtful(a))) {
       const outcome = await this.#collect(entry, nodes, {
@@ -235,19 +227,19 @@ export class QuarantineManager {
         ...range,
         last: range === ranges.at(-1) ? last : undefined
       })
-      if (outcome === 'erase') return this.#purge(progress, { kind: 'ordered' })
+      if (outcome === 'erase') return this.#purge(state, { kind: 'ordered' })
       if (outcome === 'preserve') return PRESERVED
       if ('missing' in outcome) {
-        progress.doubtful = range
+        state.doubtful = range
         return `too few members have tokens ${range.from} to ${range.to - 1} intact (${outcome.missing})`
       }
       attested.push(outcome)
     }
-    if ((await this.#eventsOf(progress)) !== events) return 'its files are changing'
+    if ((await this.#eventsOf(state)) !== events) return 'its files are changing'
     const [first] = attested as [Attested]
     if (attested.some(({ revision }) => revision !== first.revision))
       return "the context's membership is changing"
-    return this.#purge(progress, { kind: 'attested', nodes: first.nodes, required: first.required })
+    return this.#purge(state, { kind: 'attested', nodes: first.nodes, required: first.required })
   }
 
   #dispositionOf({ cluster, contextId, context, member }: QuarantineEntry): 'erase' | 'preserve' | undefined {
@@ -306,27 +298,27 @@ export class QuarantineManager {
     return { missing: reasons.join('; ') || 'no other member is known' }
   }
 
-  #purge(progress: EntryState, evidence: Evidence): Promise<undefined> {
+  #purge(state: EntryState, evidence: Evidence): Promise<undefined> {
     const { eventStore, log } = this.options
-    const { id, context } = progress.entry
-    return this.#locked(progress, async () => {
-      await eventStore.quarantine.purge(progress.entry, evidence)
+    const { id, context } = state.entry
+    return this.#locked(state, async () => {
+      await eventStore.quarantine.purge(state.entry, evidence)
       log.info({ id, context, evidence }, 'quarantine entry purged')
       return undefined
     })
   }
 
-  async #locked<T>(progress: EntryState, change: () => Promise<T>): Promise<T> {
-    const { id } = progress.entry
-    if (progress.isLocked || this.#entries.get(id) !== progress)
+  async #locked<T>(state: EntryState, change: () => Promise<T>): Promise<T> {
+    const { id } = state.entry
+    if (state.isLocked || this.#entries.get(id) !== state)
       throw new ServerError('AXONIQ-1900', `Quarantine entry ${id} is being modified. Try again shortly`)
-    progress.isLocked = true
+    state.isLocked = true
     try {
       const result = await change()
       this.#entries.delete(id)
       return result
     } finally {
-      progress.isLocked = false
+      state.isLocked = false
     }
   }
 }
