@@ -300,6 +300,72 @@ function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promi
   })
 }
 
+t.test(
+  'a context whose Raft log is corrupt stays closed during recovery, and keeps its event files',
+  async t => {
+    const { nodes, a } = await shop(t)
+    await a.administration.setMember('_admin', { node: 'b', role: 'PRIMARY' })
+    await nodes.settled()
+    const { fs } = a.disk
+    const disk = await crashWithCorruptEntry(nodes, a, async () => {
+      await has(a, 'orders', await nodes.append('orders'))
+      await a.eventStore.get('orders').state.syncEvents()
+    })
+    for (const name of ['b', 'c']) nodes.crash(name)
+    const events = fs.paths.find(path => /^\/events\/orders\/\d+\.events$/.test(path))!
+    const content = Buffer.from(fs.contentOf(events))
+
+    const survivor = await nodes.start('a', disk)
+    const reason = survivor.eventStore.corruptContexts.get('orders')
+    t.match(reason, /log/)
+    await recover(survivor, {})
+    t.same([...survivor.eventStore.corruptContexts], [['orders', reason]])
+    t.ok(fs.contentOf(events).equals(content), 'the event after the checkpoint is not truncated')
+    await has(survivor, 'stock', await nodes.append('stock'))
+  }
+)
+
+t.test('a node whose _admin log is corrupt serves its contexts, but cannot be the survivor', async t => {
+  const { nodes, a } = await shop(t)
+  const disk = await crashWithCorruptEntry(nodes, a, () =>
+    a.administration.updateContext('orders', { team: 'sales' })
+  )
+  const again = await nodes.start('a', disk)
+  const [admin] = again.administration.replicas()
+  t.match(admin, { context: '_admin', state: 'fatal', failure: /log/ })
+  await t.rejects(again.cluster.quorumRecovery.preview({}), {
+    message: `Nothing was changed: ${admin!.failure}`
+  })
+  await has(again, 'stock', await nodes.append('stock'))
+})
+
+t.test('a change that a leader accepted just before it lost its quorum has an unknown outcome', async t => {
+  const { nodes, a } = await shop(t)
+  await a.administration.setMember('_admin', { node: 'b', role: 'PRIMARY' })
+  await nodes.settled()
+  nodes.crash('b')
+  await t.rejects(a.administration.updateContext('orders', { team: 'sales' }), {
+    code: 'AXONIQ-10003',
+    message: /outcome of the change is unknown.*b is not connected/
+  })
+  t.match((await previewOf(a, {})).warnings.join(), /still have a quorum.*: default, orders and stock/)
+})
+
+/** Crashes a node, and corrupts the first journal record that `write` has caused. No checkpoint covers that record. */
+async function crashWithCorruptEntry(nodes: MemoryNodes, node: MemoryNode, write: () => Promise<void>) {
+  const { fs } = node.disk
+  await node.eventStore.checkpointer.stop()
+  const journal = fs.paths.find(path => path.startsWith('/log/') && fs.contentOf(path).includes('orders'))!
+  const before = Buffer.from(fs.contentOf(journal))
+  await write()
+  const offset = fs.contentOf(journal).findIndex((byte, i) => byte !== before[i]) + 60
+  // Later writes distinguish the corruption from a torn write.
+  for (let i = 0; i < 2; i++) await has(node, 'stock', await nodes.append('stock'))
+  const disk = nodes.crash(node.name)
+  fs.put(journal, Buffer.from(fs.contentOf(journal)).fill(0xff, offset, offset + 10))
+  return disk
+}
+
 t.test('a SECONDARY that is added again reclaims its old events from quarantine', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
   await tiered.fill(25)

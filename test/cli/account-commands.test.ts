@@ -1,0 +1,61 @@
+import { execFile } from 'node:child_process'
+import t, { type Test } from 'tap'
+import { accountRoutes } from '../../plugins/cluster/routes/account-routes.js'
+import { Passwords } from '../../src/access/index.js'
+import { type Cluster, ClusterAccess } from '../../src/cluster/index.js'
+import type { MetadataChange } from '../../src/cluster/metadata/change.js'
+import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
+import { serve } from '../plugins/rest/fixtures.js'
+import { myelin } from '../support/command-line.js'
+import { inheritedEnvironment } from '../support/server-process.js'
+import { shippedServer } from '../support/shipped-server.js'
+
+/** Serves the account routes on top of cluster metadata that is not replicated. */
+async function start(t: Test) {
+  const metadata = new ClusterMetadata()
+  const send = async (change: MetadataChange) => {
+    const rejection = metadata.apply(change)
+    if (rejection !== undefined) throw rejection
+  }
+  const access = new ClusterAccess({ admin: { metadata }, changes: { send } } as Cluster, new Passwords())
+  const app = await serve(t, accountRoutes(access))
+  const url = await app.listen({ port: 0, host: '127.0.0.1' })
+  const cwd = t.testdir()
+  const run = (...args: string[]) => myelin(cwd, ...args, '-S', url)
+  const runWithInput = (input: string, ...args: string[]) =>
+    new Promise<string>(resolve => {
+      const options = { cwd, env: inheritedEnvironment }
+      execFile(process.execPath, [shippedServer(), ...args, '-S', url], options, (_error, _stdout, stderr) =>
+        resolve(stderr)
+      ).stdin!.end(input)
+    })
+  return { access, app, run, runWithInput }
+}
+
+t.test('applications are listed by name, get new tokens, and can be deleted', async t => {
+  const { access, app, run } = await start(t)
+  for (const name of ['shop', 'audit'])
+    await access.saveApplication({
+      name,
+      description: '',
+      grants: [{ context: '*', roles: ['READ'] }],
+      metaData: {}
+    })
+  t.match((await run('applications')).stdout, /^Name +Description +Roles +\naudit +\*\{READ\} +\nshop /)
+  const { body: token } = await app.inject({ method: 'PATCH', url: '/v1/applications/shop' })
+  t.ok(token.startsWith((await app.inject('/v1/applications/shop')).json().tokenPrefix))
+  t.equal((await run('delete-application', '-a', 'shop')).exitCode, 0)
+  t.match((await app.inject('/v1/applications/shop')).body, /shop does not exist/)
+})
+
+t.test('register-user prompts until the passwords match, and delete-user removes the user', async t => {
+  const { access, run, runWithInput } = await start(t)
+  t.match(await runWithInput('', 'register-user', '-u', 'ann'), /no password was entered/)
+  t.same(access.state.users, [])
+  const input = 'first-password\nmistyped\nsecond-password\nsecond-password\n'
+  t.match(await runWithInput(input, 'register-user', '-u', 'ann'), /do not match/)
+  t.match(access.state.users, [{ name: 'ann', password: String }])
+  t.match((await run('users')).stdout, /^Name +\nann +\n$/)
+  t.equal((await run('delete-user', '-u', 'ann')).exitCode, 0)
+  t.same(access.state.users, [])
+})
