@@ -1,9 +1,8 @@
-import type { Logger } from '../../src/kernel/index.js'
-import type { HandlerStream, Messaging } from '../../src/messaging/index.js'
+import type { CommandRouter, HandlerStream } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { decodeMessage, type Interception } from '../../src/wire/index.js'
-import { type HandlerProtocol, serveHandler } from './handler-protocol.js'
+import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
 import { interceptCommand } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
@@ -18,19 +17,17 @@ const PROTOCOL: HandlerProtocol<HandlerStream> = {
 
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.command.CommandService`. */
 export function commandService(
-  messaging: Messaging,
-  log: Logger,
+  commands: CommandRouter,
+  options: ServeOptions,
   interception: Interception = {}
 ): GrpcService {
-  const options = { nodeName: messaging.node.name, log }
   return {
     methods: [
       {
         path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
         operation: 'HANDLE_COMMANDS',
-        open: call =>
-          serveHandler(call, messaging.commands.openHandlerStream(call.context, call), PROTOCOL, options)
+        open: call => serveHandler(call, commands.openHandlerStream(call.context, call), PROTOCOL, options)
       },
       {
         path: `${SERVICE}/Dispatch`,
@@ -39,8 +36,8 @@ export function commandService(
         handle: (received, call) => {
           const command = interceptCommand(received, call, interception.command)
           if (command === undefined) return
-          const pending = messaging.commands.dispatch(call.context, command, response => call.reply(response))
-          if (pending !== undefined) call.onCancel(() => messaging.commands.abandon(pending))
+          const pending = commands.dispatch(call.context, command, response => call.reply(response))
+          if (pending !== undefined) call.onCancel(() => commands.abandon(pending))
         }
       }
     ]

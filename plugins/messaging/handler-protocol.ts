@@ -60,13 +60,6 @@ export function serveHandler<S extends HandlerStream>(
         return field === fields.ack || protocol.processOther?.(stream, field, request) === true
     }
   }
-  return new InstructionStream({
-    call,
-    stream,
-    fields,
-    nodeName,
-    log,
-    sender: `${stream.kind} handler`,
-    process
-  })
+  const sender = `${stream.kind} handler`
+  return new InstructionStream({ call, stream, fields, nodeName, log, sender, process })
 }

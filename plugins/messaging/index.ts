@@ -1,5 +1,12 @@
 import { randomUUID } from 'node:crypto'
-import { Clock, definePlugin, HealthCheck, Logger, MetricsSource } from '../../src/kernel/index.js'
+import {
+  Clock,
+  definePlugin,
+  HealthCheck,
+  Logger,
+  MetricsSource,
+  type Services
+} from '../../src/kernel/index.js'
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
@@ -8,8 +15,7 @@ import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
 import { connectionMetrics } from './connection-metrics.js'
-import { messagingNode } from './node.js'
-import { messagingOptions } from './options.js'
+import { messagingNode, messagingOptions } from './options.js'
 import { peerMetrics } from './peer-metrics.js'
 import { platformService } from './platform-service.js'
 import { processorAdminService } from './processor-admin-service.js'
@@ -17,11 +23,8 @@ import { queryService } from './query-service.js'
 import { routerHealth } from './router-health.js'
 import { commandMetrics, queryMetrics } from './router-metrics.js'
 import { clientRoutes } from './routes/client-routes.js'
-import { commandRoutes } from './routes/command-routes.js'
+import { handlerRoutes } from './routes/handler-routes.js'
 import { processorRoutes } from './routes/processor-routes.js'
-import { queryRoutes } from './routes/query-routes.js'
-
-const GRPC_LOGGER = 'io.axoniq.axonserver.grpc'
 
 /** Provides the gRPC services, HTTP routes, health checks and metrics for commands, queries, platform streams and event processors. */
 export default definePlugin({
@@ -47,27 +50,22 @@ export default definePlugin({
     services.add(GrpcService, bound => connectedApplicationsService(bound.get(MessagingToken)))
     services.add(GrpcService, bound =>
       commandService(
-        bound.get(MessagingToken),
-        bound.get(Logger).child({ logger: GRPC_LOGGER }),
+        bound.get(MessagingToken).commands,
+        serveOptions(bound),
         createInterception(bound, settings)
       )
     )
-    services.add(GrpcService, bound =>
-      platformService(bound.get(MessagingToken), bound.get(Logger).child({ logger: GRPC_LOGGER }))
-    )
+    services.add(GrpcService, bound => platformService(bound.get(MessagingToken), serveOptions(bound).log))
     services.add(GrpcService, bound =>
       queryService(
-        {
-          queries: bound.get(MessagingToken).queries,
-          nodeName: bound.get(MessagingToken).node.name,
-          log: bound.get(Logger).child({ logger: GRPC_LOGGER })
-        },
+        bound.get(MessagingToken).queries,
+        serveOptions(bound),
         createInterception(bound, settings)
       )
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))
     services.add(HttpRoutes, bound => ({
-      routes: [clientRoutes, commandRoutes, queryRoutes, processorRoutes].flatMap(routes =>
+      routes: [clientRoutes, handlerRoutes, processorRoutes].flatMap(routes =>
         routes(bound.get(MessagingToken))
       )
     }))
@@ -82,3 +80,8 @@ export default definePlugin({
   },
   stop: ({ services }) => services.get(MessagingToken).stop()
 })
+
+function serveOptions(services: Services) {
+  const log = services.get(Logger).child({ logger: 'io.axoniq.axonserver.grpc' })
+  return { nodeName: services.get(MessagingToken).node.name, log }
+}

@@ -18,30 +18,19 @@ export class InstructionAcks {
   ) {}
 
   received(instructionId: string): void {
-    if (instructionId !== '') this.#send({ instructionId, success: true, error: undefined })
+    this.#send(instructionId)
   }
 
   unsupported(instructionId: string): void {
-    if (instructionId === '') return
-    const error = {
-      errorCode: 'AXONIQ-1002',
-      message: 'Unsupported instruction',
-      location: this.nodeName,
-      details: ['This server does not support the instruction. The client may be newer than the server.']
-    }
-    this.#send({ instructionId, success: false, error })
+    const details = ['This server does not support the instruction. The client may be newer than the server.']
+    this.#send(instructionId, { errorCode: 'AXONIQ-1002', message: 'Unsupported instruction', details })
   }
 
   /** Sends the error to the client, so that it does not rely on a registration that failed. */
   failed(instructionId: string, reason: unknown): void {
-    if (instructionId === '') return
-    const error = {
-      errorCode: reason instanceof ServerError ? reason.code : 'AXONIQ-0001',
-      message: reason instanceof Error ? reason.message : String(reason),
-      location: this.nodeName,
-      details: []
-    }
-    this.#send({ instructionId, success: false, error })
+    const errorCode = reason instanceof ServerError ? reason.code : 'AXONIQ-0001'
+    const message = reason instanceof Error ? reason.message : String(reason)
+    this.#send(instructionId, { errorCode, message, details: [] })
   }
 
   /** Resumes reading, if it was paused, after the transport has drained. */
@@ -52,7 +41,10 @@ export class InstructionAcks {
     this.#unread = 0
   }
 
-  #send(ack: InstructionAck): void {
+  #send(instructionId: string, failure?: { errorCode: string; message: string; details: string[] }): void {
+    if (instructionId === '') return
+    const error = failure && { ...failure, location: this.nodeName }
+    const ack = { instructionId, success: error === undefined, error }
     if (!this.call.write(wrapMessage(this.ackField, encodeMessage(InstructionAck, ack))))
       this.#hasBackpressure = true
     if (!this.#hasBackpressure) return

@@ -1,10 +1,12 @@
 import type { Logger } from '../../src/kernel/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, scanEnvelope } from '../../src/wire/index.js'
+import { decodeMessage, MalformedMessageError, ServerError, scanEnvelope } from '../../src/wire/index.js'
 import { InstructionAcks } from './instruction-acks.js'
-import { MessageErrorLog } from './message-error-log.js'
 import { RetainedInstructions } from './retained-instructions.js'
+
+/** Maximum number of warnings per stream, so that a client that sends only invalid messages cannot fill the disk with log lines. */
+const WARNINGS_MAX = 10
 
 /** The object in `src/messaging` that represents a client's stream. */
 export interface ClientStream {
@@ -40,13 +42,12 @@ export interface InstructionStreamOptions {
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
   readonly #retained: RetainedInstructions
-  readonly #errorLog: MessageErrorLog
+  #clientErrors = 0
 
   constructor(private readonly options: InstructionStreamOptions) {
-    const { call, fields, nodeName, log, sender } = options
+    const { call, fields, nodeName } = options
     this.#acks = new InstructionAcks(call, fields.outboundAck, nodeName)
     this.#retained = new RetainedInstructions(call)
-    this.#errorLog = new MessageErrorLog(log, `failed to process a message from a ${sender}`)
   }
 
   /** Processes one message. An error affects only that message, and the stream stays open. */
@@ -57,7 +58,7 @@ export class InstructionStream implements StreamListener {
       id = instructionId
       this.#receive(field, message.subarray(start, end), id)
     } catch (error) {
-      this.#errorLog.report(error, this.options.call.context, this.options.stream.clientId)
+      this.#logError(error)
       this.#acks.failed(id, error)
     }
   }
@@ -83,6 +84,18 @@ export class InstructionStream implements StreamListener {
     if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
     if (this.options.process(field, request, this.#retained)) this.#acks.received(instructionId)
     else this.#acks.unsupported(instructionId)
+  }
+
+  #logError(error: unknown): void {
+    const { call, log, sender, stream } = this.options
+    const fields = { context: call.context, clientId: stream.clientId }
+    const text = `failed to process a message from a ${sender}`
+    if (error instanceof MalformedMessageError || error instanceof ServerError) {
+      this.#clientErrors++
+      if (this.#clientErrors <= WARNINGS_MAX) log.warn({ reason: error.message, ...fields }, text)
+      if (this.#clientErrors === WARNINGS_MAX)
+        log.warn(fields, 'suppressing further message errors on this stream')
+    } else log.error({ error, ...fields }, text)
   }
 
   #logAck({ instructionId, error }: InstructionAck): void {

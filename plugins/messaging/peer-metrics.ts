@@ -2,41 +2,21 @@ import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
 /** Returns the metrics of messages that wait for other nodes or reconnecting handlers, and of client and segment balancing. */
-export function peerMetrics({
-  balancer,
-  commands,
-  peers,
-  processorBalancer,
-  queries
-}: Messaging): MetricsSource {
+export function peerMetrics(messaging: Messaging): MetricsSource {
+  const { balancer, commands, peers, processorBalancer, queries } = messaging
   return {
     *measurements() {
-      for (const { name, awaited } of commands.contexts()) {
-        yield gauge(
-          'myelin.commands.awaiting.client',
-          'Commands waiting for a handler to reconnect',
-          awaited.waiting,
-          { context: name }
-        )
-      }
-      for (const { name: context, awaited } of queries.contexts()) {
-        yield gauge(
-          'myelin.queries.awaiting.client',
-          'Queries waiting for a handler to reconnect',
-          awaited.waiting,
-          { context }
-        )
+      for (const [kind, title, router] of [
+        ['commands', 'Commands', commands],
+        ['queries', 'Queries', queries]
+      ] as const) {
+        const help = `${title} waiting for a handler to reconnect`
+        for (const { name: context, awaited } of router.contexts())
+          yield gauge(`myelin.${kind}.awaiting.client`, help, awaited.waiting, { context })
       }
       for (const { context, node, waiting } of peers?.links.queues() ?? []) {
-        yield gauge(
-          'myelin.messages.waiting.for.node',
-          'Commands and queries queued for another node',
-          waiting,
-          {
-            context,
-            node
-          }
-        )
+        const help = 'Commands and queries queued for another node'
+        yield gauge('myelin.messages.waiting.for.node', help, waiting, { context, node })
       }
       const { attempts, failures } = processorBalancer.stats
       yield counter(

@@ -1,9 +1,9 @@
 import type { Logger } from '../../src/kernel/index.js'
-import { type ClientSession, encodePlatformInfo, type Messaging } from '../../src/messaging/index.js'
+import type { ClientSession, Messaging } from '../../src/messaging/index.js'
 import { InstructionAck, InstructionResult } from '../../src/wire/generated/common.js'
-import { ClientIdentification, EventProcessorInfo } from '../../src/wire/generated/control.js'
+import { ClientIdentification, EventProcessorInfo, PlatformInfo } from '../../src/wire/generated/control.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 import type { RetainedInstructions } from './retained-instructions.js'
 
@@ -56,8 +56,10 @@ function directClient(
   { componentName, tags }: ClientIdentification
 ): Buffer {
   const best = placement.assignNode(context, { componentName, tags: new Map(Object.entries(tags)) })
-  const isLocal = best === undefined || best.name === node.name
-  return encodePlatformInfo(isLocal ? node : best, isLocal)
+  const sameConnection = best === undefined || best.name === node.name
+  const { name: nodeName, hostName, grpcPort, httpPort } = sameConnection ? node : best
+  const primary = { nodeName, hostName, grpcPort, httpPort, version: 0 }
+  return encodeMessage(PlatformInfo, { primary, sameConnection })
 }
 
 /** Opens the platform stream of a client. */
@@ -91,10 +93,12 @@ function receive(
       retained.replace(info.processorName, request)
       return true
     }
-    case FIELDS.register:
+    case FIELDS.register: {
       retained.identify(request)
-      register(session, decodeMessage(ClientIdentification, request))
+      const client = decodeMessage(ClientIdentification, request)
+      session.register({ ...client, tags: new Map(Object.entries(client.tags)) })
       return true
+    }
     case FIELDS.ack:
       session.ack(decodeMessage(InstructionAck, request))
       return true
@@ -110,11 +114,4 @@ function receive(
     default:
       return false
   }
-}
-
-function register(
-  session: ClientSession,
-  { clientId, componentName, version, tags }: ClientIdentification
-): void {
-  session.register({ clientId, componentName, version, tags: new Map(Object.entries(tags)) })
 }

@@ -22,13 +22,12 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
   }
 }
 
-export interface QueryServiceOptions extends ServeOptions {
-  readonly queries: QueryRouter
-}
-
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.query.QueryService`. */
-export function queryService(options: QueryServiceOptions, interception: Interception = {}): GrpcService {
-  const { queries } = options
+export function queryService(
+  queries: QueryRouter,
+  options: ServeOptions,
+  interception: Interception = {}
+): GrpcService {
   return {
     methods: [
       {

@@ -1,7 +1,7 @@
 import {
   counter,
-  type DurationWindow,
   gauge,
+  groupBy,
   type Measurement,
   type MetricsSource,
   rates,
@@ -138,47 +138,28 @@ function* queueSizes(name: string, router: MessageRouter, { title }: Terms): Ite
 /** Converts a timer to a measurement. In the `request` tag, dots are replaced with slashes. */
 function messageTimer(name: string, description: string, durations: MessageTimer): Measurement {
   const { context, request, source, target } = durations
-  return timer(name, description, durations, {
-    context,
-    request: request.replaceAll('.', '/'),
-    source,
-    target
-  })
+  const tags = { context, request: request.replaceAll('.', '/'), source, target }
+  return timer(name, description, durations, tags)
 }
 
 /** Returns one timer per handler and query name, aggregated over all callers. */
 function* responseTimes({ stats }: QueryRouter): Iterable<Measurement> {
-  const byHandler = new Map<string, { context: string; request: string; target: string; timer: Totals }>()
-  for (const { context, request, target, count, totalMs, durations } of stats.timers.values()) {
-    const key = `${context}\n${request}\n${target}`
-    const handler = byHandler.get(key) ?? {
-      context,
-      request,
-      target,
-      timer: { count: 0, totalMs: 0, durations: [] }
-    }
-    byHandler.set(key, handler)
-    handler.timer.count += count
-    handler.timer.totalMs += totalMs
-    handler.timer.durations.push(durations)
-  }
-  for (const { context, request, target, timer } of byHandler.values()) {
+  const groups = groupBy(
+    stats.timers.values(),
+    ({ context, request, target }) => `${context}\n${request}\n${target}`
+  )
+  for (const timers of groups.values()) {
+    const { context, request, target } = timers[0]!
     yield {
       name: 'local.query.responsetime',
       kind: 'timer',
       unit: 'seconds',
       description: QUERY_TERMS.durationHelp,
       tags: { context, request: request.replaceAll('.', '/'), target },
-      value: timer.count,
-      totalSeconds: timer.totalMs / 1000,
-      maxSeconds: Math.max(...timer.durations.map(({ maxMs }) => maxMs)) / 1000,
-      durations: timer.durations
+      value: timers.reduce((sum, { count }) => sum + count, 0),
+      totalSeconds: timers.reduce((sum, { totalMs }) => sum + totalMs, 0) / 1000,
+      maxSeconds: Math.max(...timers.map(({ durations }) => durations.maxMs)) / 1000,
+      durations: timers.map(({ durations }) => durations)
     }
   }
-}
-
-interface Totals {
-  count: number
-  totalMs: number
-  readonly durations: DurationWindow[]
 }

@@ -87,28 +87,22 @@ export class Messaging {
     this.served = new ServedContexts(node.name)
     this.admission = new Admission(this.served)
     this.clients = new ClientRegistry(randomId, clock)
-    const routerPorts = {
-      clock,
-      log,
-      randomId,
-      clients: this.clients,
-      handlers: this.topology,
-      admission: this.admission
-    }
+    const { served, admission, clients, topology } = this
+    const routerPorts = { clock, log, randomId, clients, handlers: topology, admission }
     this.commands = new CommandRouter(options.commands, routerPorts)
     this.queries = new QueryRouter(options.queries, routerPorts)
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
     this.instructions = new Instructions(options.instructions, clock, randomId)
-    const processorInfos = new ProcessorReports(clock, options.processorInfoTimeoutMs)
+    const processors = new ProcessorReports(clock, options.processorInfoTimeoutMs)
     this.platform = new Platform(options.heartbeat, {
       clock,
-      clients: this.clients,
-      processors: processorInfos,
+      clients,
+      topology,
+      admission,
+      processors,
       instructions: this.instructions,
-      topology: this.topology,
-      admission: this.admission,
       closeHandlers: (context, clientId, reason, error) => {
         this.commands.closeClient(context, clientId, reason, error)
         this.queries.closeClient(context, clientId, reason, error)
@@ -116,17 +110,12 @@ export class Messaging {
     })
     const peerOptions = options.peers ?? DEFAULT_PEER_OPTIONS
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
-    const { served, admission, clients, commands, queries, platform } = this
+    const { commands, queries, platform } = this
     const components = { served, admission, clients, commands, queries, platform, clock }
     const { calls } = ports
     if (calls !== undefined)
-      this.peers = new PeerMessaging(peerOptions, {
-        ...components,
-        calls,
-        processors: processorInfos,
-        instructMs
-      })
-    this.processors = new EventProcessors(processorInfos, this.platform, this.peers?.clients)
+      this.peers = new PeerMessaging(peerOptions, { ...components, calls, processors, instructMs })
+    this.processors = new EventProcessors(processors, platform, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, ports)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...components, node: node.name, loads: this.peers?.loads })

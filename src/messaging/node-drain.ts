@@ -89,12 +89,8 @@ class NodeDrain {
       admission.close(this.#work)
     }
     const { isDone, streams } = this.#work
-    const waitMs = isDone
-      ? streams === 0
-        ? 0
-        : Math.min(STREAMING_GRACE_MS, this.timeoutMs)
-      : this.timeoutMs
-    if (elapsedMs < waitMs) return false
+    const graceMs = streams === 0 ? 0 : Math.min(STREAMING_GRACE_MS, this.timeoutMs)
+    if (elapsedMs < (isDone ? graceMs : this.timeoutMs)) return false
     if (!isDone)
       this.ports.log.warn({ commands: commands.inProgress, queries: queries.inProgress }, TIMEOUT_WARNING)
     this.done()

@@ -1,4 +1,5 @@
 import { ClientId, ClientJson, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
+import { groupBy } from '../../../src/kernel/index.js'
 import type { ListedClient, Messaging } from '../../../src/messaging/index.js'
 import {
   ALL_RIGHTS,
@@ -124,9 +125,7 @@ function clientJson({ clientId, componentName, context, node, tags }: Client) {
 }
 
 function groupByComponent(clients: readonly Client[]) {
-  const components = new Map<string, Client[]>(clients.map(({ componentName }) => [componentName, []]))
-  for (const client of clients) components.get(client.componentName)!.push(client)
-  return [...components]
+  return [...groupBy(clients, ({ componentName }) => componentName)]
     .map(([name, instances]) => ({
       name,
       instances: instances.length,

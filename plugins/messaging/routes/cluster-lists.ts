@@ -1,7 +1,7 @@
 // Helpers shared by the routes that list the clients, handlers and processors of the whole cluster.
 
 import { ComponentName, Type } from '../../../src/api/index.js'
-import type { ClusterRows, HandledCount } from '../../../src/messaging/index.js'
+import type { ClusterRows } from '../../../src/messaging/index.js'
 import { type CallRights, missingNodeHeaders } from '../../../src/wire/index.js'
 
 /** The input of a route that lists something for one application. */
@@ -39,16 +39,4 @@ export async function listResponse<Row extends { readonly context: string }, Jso
 ) {
   const list = await pending
   return { headers: missingNodeHeaders(list), json: toJson(list.rows.filter(inScope(scope))) }
-}
-
-/** Returns a lookup for the number of messages that a handler has handled, summed over the nodes of all senders. */
-export function sumHandled(
-  rows: readonly HandledCount[]
-): (context: string, name: string, clientId: string) => number {
-  const counts = new Map<string, number>()
-  for (const { context, name, clientId, count } of rows) {
-    const key = [context, name, clientId].join('\n')
-    counts.set(key, (counts.get(key) ?? 0) + count)
-  }
-  return (...key) => counts.get(key.join('\n')) ?? 0
 }

@@ -4,17 +4,13 @@ import type { ServedContexts } from '../peers/served-contexts.js'
 import { LEGACY_ACTIVITY, type LegacySources } from './legacy-activity.js'
 import { type ActivityList, type ActivityRows, type ActivitySources, NODE_ACTIVITY } from './node-activity.js'
 
-/** Names of the nodes whose rows are missing from a result. */
-export interface MissingNodes {
+/** The rows from all nodes, sorted by node name, and the names of the nodes whose rows are missing. */
+export interface ClusterRows<Row> {
+  readonly rows: readonly (Row & { readonly node: string })[]
   /** Nodes that are disconnected or did not respond in time. */
   readonly silent: readonly string[]
   /** Nodes that run an older release, which does not support the request. */
   readonly older: readonly string[]
-}
-
-/** The rows from all nodes, sorted by node name. */
-export interface ClusterRows<Row> extends MissingNodes {
-  readonly rows: readonly (Row & { readonly node: string })[]
 }
 
 export interface ClusterActivityPorts extends ActivitySources {

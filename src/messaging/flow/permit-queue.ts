@@ -24,8 +24,6 @@ export class PermitQueue<T> {
   readonly #softLimit: number
   readonly #hardLimit: number
   #permits = 0
-  #sent = 0
-  #rejected = 0
   #hasBackpressure = false
   #isPaused = false
   #isDelivering = false
@@ -47,16 +45,6 @@ export class PermitQueue<T> {
     return this.#waiting.items()
   }
 
-  /** Total number of items sent. */
-  get sent(): number {
-    return this.#sent
-  }
-
-  /** Total number of items rejected. */
-  get rejected(): number {
-    return this.#rejected
-  }
-
   /** Sends an item if possible, and otherwise queues or rejects it. The item must not already be queued. */
   offer(item: T, priority = 0): OfferOutcome {
     if (this.#canDeliver(priority) && this.#waiting.size === 0 && !this.#isDelivering) {
@@ -70,10 +58,7 @@ export class PermitQueue<T> {
       return 'sent'
     }
     const isFull = this.#waiting.size >= (priority > 0 ? this.#hardLimit : this.#softLimit)
-    if (isFull && this.options.isIndispensable?.(item) !== true) {
-      this.#rejected++
-      return 'rejected'
-    }
+    if (isFull && this.options.isIndispensable?.(item) !== true) return 'rejected'
     this.#waiting.add(item, priority)
     if (this.#isPaused) this.#deliverWaiting()
     return 'queued'
@@ -136,7 +121,6 @@ export class PermitQueue<T> {
   #deliver(item: T): void {
     if (this.options.isObsolete?.(item) === true) return
     this.#permits--
-    this.#sent++
     if (!this.options.send(item)) this.#hasBackpressure = true
   }
 }

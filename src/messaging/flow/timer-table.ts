@@ -29,10 +29,6 @@ export class TimerTable {
 
   constructor(private readonly max = TIMERS_MAX) {}
 
-  get size(): number {
-    return this.#timers.size
-  }
-
   /** Total number of timers evicted because the table was full. */
   get evicted(): number {
     return this.#evicted
@@ -79,25 +75,14 @@ export class TimerTable {
   #create(key: string, context: string, request: string, source: string, target: string): MessageTimer {
     if (this.#timers.size >= this.max) this.#evictOldest()
     const durations = new DurationWindow()
-    const timer: MessageTimer = {
-      context,
-      request,
-      source,
-      target,
-      count: 0,
-      errors: 0,
-      totalMs: 0,
-      durations
-    }
+    const timer = { context, request, source, target, count: 0, errors: 0, totalMs: 0, durations }
     this.#timers.set(key, timer)
     return timer
   }
 
   #evictOldest(): void {
-    for (const key of this.#timers.keys()) {
-      this.#timers.delete(key)
-      this.#evicted++
-      return
-    }
+    const [oldest] = this.#timers.keys()
+    this.#timers.delete(oldest!)
+    this.#evicted++
   }
 }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../kernel/index.js'
+import { type Clock, groupBy, type Timer } from '../../kernel/index.js'
 import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
 import { chooseNode, countMatchingTags } from './choose-node.js'
@@ -52,9 +52,9 @@ export class ClientBalancer {
   }
 
   #rebalance(): void {
-    const { clock, served } = this.ports
+    const { clients, clock, served } = this.ports
     if (clock.monotonicMs() - this.#movedAtMs < this.options.rateMs) return
-    for (const [context, local] of this.#clientsByContext()) {
+    for (const [context, local] of groupBy(clients.all(), client => client.context)) {
       if (!served.peers.get(context)?.length) continue
       for (const client of this.#selectClients(context, local)) {
         this.#movedAtMs = clock.monotonicMs()
@@ -64,21 +64,12 @@ export class ClientBalancer {
     }
   }
 
-  #clientsByContext(): Map<string, ConnectedClient[]> {
-    const byContext = new Map<string, ConnectedClient[]>()
-    for (const client of this.ports.clients.all()) {
-      if (!byContext.has(client.context)) byContext.set(client.context, [])
-      byContext.get(client.context)!.push(client)
-    }
-    return byContext
-  }
-
   /** Selects the clients to move. The longest-connected clients go first, so that no client is moved twice in a row. */
   #selectClients(context: string, connected: readonly ConnectedClient[]): ConnectedClient[] {
     const { clients, node, placement } = this.ports
     const local = connected.filter(client => !clients.isMoving(client.clientId))
     const moving: ConnectedClient[] = []
-    const candidates = placement.candidates(context, '').map(candidate => ({ ...candidate }))
+    const candidates = placement.candidates(context, '')
     const current = candidates.find(({ name }) => name === node)
     if (current === undefined) return moving
     const max = movesMax(candidates, current)

@@ -13,7 +13,6 @@ export interface ClientSessionPorts {
   readonly processors: ProcessorReports
   readonly instructions: Instructions
   readonly topology: Topology
-  closed(session: ClientSession): void
 }
 
 /** One open platform stream. Messages that arrive before `register` are ignored. */
@@ -26,7 +25,8 @@ export class ClientSession {
   constructor(
     readonly context: string,
     private readonly out: OutboundStream,
-    private readonly ports: ClientSessionPorts
+    private readonly ports: ClientSessionPorts,
+    private readonly onClosed: () => void
   ) {}
 
   /** The registered client, or undefined before registration. */
@@ -82,10 +82,6 @@ export class ClientSession {
     this.ports.topology.unsubscribe(this)
   }
 
-  send(message: Buffer): void {
-    this.write(message)
-  }
-
   /** Sends a message. Returns false on backpressure, or if the session is closed. */
   write(message: Buffer): boolean {
     if (this.#isClosed) return false
@@ -105,7 +101,7 @@ export class ClientSession {
     if (this.#isClosed) return
     this.#isClosed = true
     this.ports.topology.unsubscribe(this)
-    this.ports.closed(this)
+    this.onClosed()
     if (this.#client === undefined) return
     this.ports.processors.drop(this.#client)
     this.ports.clients.disconnect(this.#client, reason)

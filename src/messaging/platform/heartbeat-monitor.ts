@@ -46,7 +46,7 @@ export class HeartbeatMonitor {
 
   #send(): void {
     for (const session of this.sessions()) {
-      if (!session.hasBackpressure && supportsHeartbeats(session.version)) session.send(BEAT)
+      if (!session.hasBackpressure && supportsHeartbeats(session.version)) session.write(BEAT)
     }
   }
 

@@ -19,7 +19,7 @@ export type InstructionOutcome = 'success' | 'accepted'
 export interface InstructionTarget {
   readonly clientId: string
   readonly version: string
-  send(message: Buffer): void
+  write(message: Buffer): boolean
 }
 
 export interface InstructionsOptions {
@@ -82,35 +82,27 @@ export class Instructions {
       this.#pending.set(pending.id, pending)
       this.#awaited += pending.waitingFor.size
       const message = encodeInstruction(request, pending.id)
-      for (const target of pending.waitingFor) target.send(message)
+      for (const target of pending.waitingFor) target.write(message)
     })
   }
 
   result(target: InstructionTarget, { instructionId, success, error }: InstructionResult): void {
-    const failure = success ? undefined : toServerError(target, error?.errorCode, error?.message)
-    this.#recordResponse(instructionId, target, 'success', failure)
+    this.#recordResponse(instructionId, target, success ? 'success' : toServerError(target, error))
   }
 
   /**
    * Processes an ack. Older clients send nothing else. Newer clients also send a result, so their ack matters only if it reports a failure.
    */
   ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
-    if (!success)
-      this.#recordResponse(
-        instructionId,
-        target,
-        'success',
-        toServerError(target, error?.errorCode, error?.message)
-      )
-    else if (!reportsResults(target.version))
-      this.#recordResponse(instructionId, target, 'accepted', undefined)
+    if (!success) this.#recordResponse(instructionId, target, toServerError(target, error))
+    else if (!reportsResults(target.version)) this.#recordResponse(instructionId, target, 'accepted')
   }
 
   disconnected(target: InstructionTarget): void {
     for (const pending of [...this.#pending.values()]) {
       if (!pending.waitingFor.has(target)) continue
       const message = `${target.clientId} disconnected before it responded to ${pending.name}. Retry when the client has reconnected.`
-      this.#recordResponse(pending.id, target, 'success', new ServerError('AXONIQ-6001', message))
+      this.#recordResponse(pending.id, target, new ServerError('AXONIQ-6001', message))
     }
   }
 
@@ -118,17 +110,12 @@ export class Instructions {
     this.#scan.cancel()
   }
 
-  #recordResponse(
-    id: string,
-    target: InstructionTarget,
-    outcome: InstructionOutcome,
-    failure: ServerError | undefined
-  ): void {
+  #recordResponse(id: string, target: InstructionTarget, outcome: InstructionOutcome | ServerError): void {
     const pending = this.#pending.get(id)
     if (pending?.waitingFor.delete(target) !== true) return
     this.#awaited--
-    pending.failure ??= failure
-    if (outcome === 'accepted') pending.outcome = outcome
+    if (outcome instanceof ServerError) pending.failure ??= outcome
+    else if (outcome === 'accepted') pending.outcome = outcome
     if (pending.waitingFor.size === 0) this.#finish(pending)
   }
 
@@ -152,10 +139,8 @@ export class Instructions {
   }
 }
 
-function toServerError({ clientId }: InstructionTarget, code = '', reason = ''): ServerError {
-  const errorCode = isErrorCode(code) ? code : 'AXONIQ-1004'
-  return new ServerError(
-    errorCode,
-    `${clientId} failed to execute the instruction: ${reason === '' ? code : reason}`
-  )
+function toServerError({ clientId }: InstructionTarget, error: InstructionAck['error']): ServerError {
+  const { errorCode = '', message = '' } = error ?? {}
+  const code = isErrorCode(errorCode) ? errorCode : 'AXONIQ-1004'
+  return new ServerError(code, `${clientId} failed to execute the instruction: ${message || errorCode}`)
 }

@@ -1,15 +1,11 @@
-import type { Clock } from '../../kernel/index.js'
-import { PlatformInfo } from '../../wire/generated/control.js'
-import { encodeMessage, ServerError } from '../../wire/index.js'
+import { ServerError } from '../../wire/index.js'
 import { type Admission, nodeStoppingError } from '../admission.js'
-import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
+import type { ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { ProcessorReports } from '../processor/processor-reports.js'
-import { ClientSession } from './client-session.js'
+import { ClientSession, type ClientSessionPorts } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
-import type { InstructionOutcome, Instructions } from './instructions.js'
+import type { InstructionOutcome } from './instructions.js'
 import { encodeInstruction, type InstructionRequest } from './instructions.js'
-import type { Topology } from './topology.js'
 
 /** Receives the client events that are logged for operators. */
 export interface PlatformListener {
@@ -17,12 +13,7 @@ export interface PlatformListener {
   reconnectRequested?(client: ConnectedClient, reason: string): void
 }
 
-export interface PlatformPorts {
-  readonly clock: Clock
-  readonly clients: ClientRegistry
-  readonly processors: ProcessorReports
-  readonly instructions: Instructions
-  readonly topology: Topology
+export interface PlatformPorts extends ClientSessionPorts {
   readonly admission: Admission
   /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
@@ -48,24 +39,15 @@ export class Platform {
     )
   }
 
-  get openStreams(): number {
-    return this.#sessions.size
-  }
-
   addListener(listener: PlatformListener): void {
     this.#listeners.add(listener)
   }
 
   openStream(context: string, out: OutboundStream): ClientSession {
     this.ports.admission.checkClient(context)
-    const session = new ClientSession(context, out, {
-      clock: this.ports.clock,
-      clients: this.ports.clients,
-      processors: this.ports.processors,
-      instructions: this.ports.instructions,
-      topology: this.ports.topology,
-      closed: closed => this.#sessions.delete(closed)
-    })
+    const session: ClientSession = new ClientSession(context, out, this.ports, () =>
+      this.#sessions.delete(session)
+    )
     this.#sessions.add(session)
     return session
   }
@@ -96,7 +78,7 @@ export class Platform {
       if (session.client?.clientId !== clientId || (context ?? session.context) !== session.context) continue
       isConnected = true
       this.ports.clients.markMoving(clientId)
-      session.send(RECONNECT)
+      session.write(RECONNECT)
       for (const listener of this.#listeners) listener.reconnectRequested?.(session.client, reason)
     }
     return isConnected
@@ -129,21 +111,4 @@ export class Platform {
     if (this.ports.clients.streams(client.context, client.clientId).size > 0) return
     this.ports.closeHandlers(client.context, client.clientId, 'inactivity timeout', error)
   }
-}
-
-/** The name and address under which clients reach a node. */
-export interface AdvertisedNode {
-  readonly name: string
-  readonly hostName: string
-  readonly grpcPort: number
-  readonly httpPort: number
-}
-
-/** Encodes the response to `GetPlatformServer`. `sameConnection` means that `node` is the one that the client has called. */
-export function encodePlatformInfo(node: AdvertisedNode, sameConnection: boolean): Buffer {
-  const { name, hostName, grpcPort, httpPort } = node
-  return encodeMessage(PlatformInfo, {
-    primary: { nodeName: name, hostName, grpcPort, httpPort, version: 0 },
-    sameConnection
-  })
 }

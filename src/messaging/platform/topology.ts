@@ -2,6 +2,9 @@ import { UpdateType } from '../../wire/generated/control.js'
 import type { HandlerDirectory, HandlerListener, HandlerRegistration } from '../handlers/handler.js'
 import { encodeInstruction } from './instructions.js'
 
+const ADDED = { command: UpdateType.ADD_COMMAND_HANDLER, query: UpdateType.ADD_QUERY_HANDLER }
+const REMOVED = { command: UpdateType.REMOVE_COMMAND_HANDLER, query: UpdateType.REMOVE_QUERY_HANDLER }
+
 /** A client that subscribes to the handler topology of its context. */
 export interface TopologySubscriber {
   readonly context: string
@@ -45,15 +48,11 @@ export class Topology implements HandlerListener {
   }
 
   handlerAdded(registration: HandlerRegistration): void {
-    const type =
-      registration.kind === 'command' ? UpdateType.ADD_COMMAND_HANDLER : UpdateType.ADD_QUERY_HANDLER
-    this.#publishChange(registration, type)
+    this.#publishChange(registration, ADDED[registration.kind])
   }
 
   handlerRemoved(registration: HandlerRegistration): void {
-    const type =
-      registration.kind === 'command' ? UpdateType.REMOVE_COMMAND_HANDLER : UpdateType.REMOVE_QUERY_HANDLER
-    this.#publishChange(registration, type)
+    this.#publishChange(registration, REMOVED[registration.kind])
   }
 
   #publishChange(registration: HandlerRegistration, type: UpdateType): void {
@@ -74,9 +73,7 @@ export class Topology implements HandlerListener {
     let hasBackpressure = !subscriber.write(resetAll(subscriber.context))
     for (const directory of this.#directories) {
       for (const registration of directory.registrations(subscriber.context)) {
-        const type =
-          registration.kind === 'command' ? UpdateType.ADD_COMMAND_HANDLER : UpdateType.ADD_QUERY_HANDLER
-        if (!subscriber.write(change(registration, type))) hasBackpressure = true
+        if (!subscriber.write(change(registration, ADDED[registration.kind]))) hasBackpressure = true
       }
     }
     this.#subscribers.set(subscriber, hasBackpressure)

@@ -1,6 +1,8 @@
+import { groupBy } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instructions.js'
+import type { Platform } from '../platform/platform.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
 import type { ProcessorReports, ReportedProcessor } from './processor-reports.js'
 import {
@@ -10,11 +12,6 @@ import {
   processorStatuses
 } from './processor-status.js'
 import { planSegmentMoves } from './thread-number-balance.js'
-
-/** Sends an instruction to local clients and waits for all of them to respond. */
-export interface ClientInstructor {
-  instruct(clients: readonly ConnectedClient[], request: InstructionRequest): Promise<InstructionOutcome>
-}
 
 /** Provides access to the event processors of clients on other nodes. */
 export interface RemoteProcessors {
@@ -27,16 +24,11 @@ export interface RemoteProcessors {
   ): Promise<InstructionOutcome>
 }
 
-export interface BalancingStrategy {
-  readonly name: string
-  readonly label: string
-}
-
 /** Name of the strategy that spreads segments evenly across clients, as far as their threads allow. */
 export const THREAD_NUMBER = 'threadNumber'
 
 /** The load-balancing strategies that the admin APIs list. */
-export const BALANCING_STRATEGIES: readonly BalancingStrategy[] = [
+export const BALANCING_STRATEGIES: readonly { readonly name: string; readonly label: string }[] = [
   { name: 'disabled', label: 'Disabled' },
   { name: THREAD_NUMBER, label: 'Thread Number' }
 ]
@@ -48,7 +40,7 @@ export const BALANCING_STRATEGIES: readonly BalancingStrategy[] = [
 export class EventProcessors {
   constructor(
     private readonly infos: ProcessorReports,
-    private readonly instructor: ClientInstructor,
+    private readonly platform: Pick<Platform, 'instruct'>,
     /** The event processors on other nodes, or undefined if this node has no peer transport. */
     private readonly others?: RemoteProcessors
   ) {}
@@ -68,10 +60,6 @@ export class EventProcessors {
   async ofComponent(component: string): Promise<ProcessorStatus[]> {
     const all = await this.list()
     return all.filter(({ instances }) => instances.some(({ client }) => client.componentName === component))
-  }
-
-  async find(processor: ProcessorIdentity): Promise<ProcessorStatus | undefined> {
-    return find(await this.list(), processor)
   }
 
   pause(processor: ProcessorIdentity): Promise<InstructionOutcome> {
@@ -164,13 +152,11 @@ export class EventProcessors {
     clients: readonly ConnectedClient[],
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
-    const local = clients.filter(({ node }) => node === undefined)
-    const results = local.length === 0 ? [] : [this.instructor.instruct(local, request)]
-    for (const node of new Set(clients.map(client => client.node))) {
-      if (node === undefined || this.others === undefined) continue
-      const onNode = clients.filter(client => client.node === node)
-      results.push(this.others.instruct(node, onNode, request))
-    }
+    const results = [...groupBy(clients, ({ node }) => node)].map(([node, onNode]) =>
+      node === undefined
+        ? this.platform.instruct(onNode, request)
+        : this.others!.instruct(node, onNode, request)
+    )
     const outcomes = await Promise.allSettled(results)
     const failure = outcomes.find(outcome => outcome.status === 'rejected')
     if (failure !== undefined) throw failure.reason
@@ -184,7 +170,7 @@ export class EventProcessors {
       const message = `No response from ${silent.join(', ')}, which may have clients that run ${describe(processor)}. Nothing was changed; try again.`
       throw new ServerError('AXONIQ-1500', message)
     }
-    const status = find(statuses, processor)
+    const status = statuses.find(status => isSameProcessor(status, processor))
     if (status !== undefined) return status
     throw new ServerError('AXONIQ-2800', `No connected client runs ${describe(processor)}.`)
   }
@@ -204,13 +190,6 @@ export class EventProcessors {
       `No client has claimed a segment of ${describe(status)}. Start the processor first.`
     )
   }
-}
-
-function find(
-  statuses: readonly ProcessorStatus[],
-  processor: ProcessorIdentity
-): ProcessorStatus | undefined {
-  return statuses.find(status => isSameProcessor(status, processor))
 }
 
 function clientsOf({ instances }: ProcessorStatus, clientId: string): ConnectedClient[] {

@@ -1,3 +1,4 @@
+import { groupBy } from '../../kernel/index.js'
 import type { ProcessorStatus, SegmentStatus } from './processor-status.js'
 import type { ProcessorWarning } from './processor-warning.js'
 
@@ -52,9 +53,7 @@ export function claimedSegments({ instances }: ProcessorStatus): ClaimedSegment[
 
 /** Returns warnings about unresponsive nodes, segments that are claimed twice, and unclaimed segments. */
 export function processorWarnings(status: ProcessorStatus): ProcessorWarning[] {
-  const owners = new Map<number, ClaimedSegment[]>()
-  for (const tracker of claimedSegments(status))
-    owners.set(tracker.segmentId, [...(owners.get(tracker.segmentId) ?? []), tracker])
+  const owners = groupBy(claimedSegments(status), ({ segmentId }) => segmentId)
   const warnings = status.silentNodes.map<ProcessorWarning>(node => ({
     kind: 'silentNode',
     message: `${node} did not respond, so its clients are not listed`

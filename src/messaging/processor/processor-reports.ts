@@ -18,8 +18,6 @@ const PROCESSORS_PER_CLIENT_MAX = 1000
 /** Stores the latest event processor reports of each client stream. A report is discarded when it times out or its stream closes. */
 export class ProcessorReports {
   readonly #byClient = new Map<ConnectedClient, Map<string, Entry>>()
-  /** Number of reports dropped because a client exceeded `PROCESSORS_PER_CLIENT_MAX`. */
-  dropped = 0
 
   constructor(
     private readonly clock: Clock,
@@ -31,10 +29,7 @@ export class ProcessorReports {
     this.#byClient.set(client, entries)
     if (entries.size >= PROCESSORS_PER_CLIENT_MAX && !entries.has(info.processorName)) {
       this.#removeExpired(entries)
-      if (entries.size >= PROCESSORS_PER_CLIENT_MAX) {
-        this.dropped++
-        return
-      }
+      if (entries.size >= PROCESSORS_PER_CLIENT_MAX) return
     }
     entries.set(info.processorName, { info, receivedAtMs: this.clock.monotonicMs() })
   }

@@ -1,3 +1,4 @@
+import { groupBy } from '../../kernel/index.js'
 import type { EventProcessorInfo, EventProcessorInfo_SegmentStatus } from '../../wire/generated/control.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { ReportedProcessor } from './processor-reports.js'
@@ -47,16 +48,11 @@ export function isSameProcessor(one: ProcessorIdentity, other: ProcessorIdentity
 /** Combines client reports into one status per event processor. */
 export function processorStatuses(
   reports: Iterable<ReportedProcessor>,
-  silentNodes: readonly string[] = []
+  silentNodes: readonly string[]
 ): ProcessorStatus[] {
-  const groups = new Map<string, ReportedProcessor[]>()
-  for (const report of reports) {
-    const { processorName, tokenStoreIdentifier } = report.info
-    const key = JSON.stringify([report.client.context, processorName, tokenStoreIdentifier])
-    const group = groups.get(key)
-    if (group === undefined) groups.set(key, [report])
-    else group.push(report)
-  }
+  const groups = groupBy(reports, ({ client, info }) =>
+    JSON.stringify([client.context, info.processorName, info.tokenStoreIdentifier])
+  )
   return [...groups.values()].map(group => statusOf(group, silentNodes))
 }
 

@@ -13,9 +13,7 @@ export interface SegmentMove {
   readonly targetClientId: string
 }
 
-interface Share {
-  readonly clientId: string
-  readonly capacity: number
+interface Share extends BalanceInstance {
   readonly segmentIds: number[]
 }
 

@@ -30,10 +30,6 @@ export class ActiveQueries implements QueryOwner {
     private readonly awaited: Pick<AwaitedHandlers<ActiveQuery>, 'canHold' | 'hold' | 'remove' | 'waiting'>
   ) {}
 
-  get size(): number {
-    return this.#queries.size
-  }
-
   /** Routes a query from a local client; see `QueryRouter.query`. */
   dispatch(request: Buffer, caller: OutboundStream, clientId: string): ActiveQuery | undefined {
     const scanned = scanQueryRequest(request)
@@ -163,10 +159,6 @@ export class ActiveQueries implements QueryOwner {
     return this.routes
       .select(head.query, request)
       .find(registration => registration.stream.componentName === stream.componentName)
-  }
-
-  unhandled(query: ActiveQuery): void {
-    this.retry(query, false)
   }
 
   ended(query: RunningQuery): void {

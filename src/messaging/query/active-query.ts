@@ -19,8 +19,8 @@ export interface QueryOwner {
   failed(code: ErrorCode): void
   /** Selects another instance of the same component, if there is one. */
   substitute(query: ActiveQuery, registration: QueryRegistration): QueryRegistration | undefined
-  /** Called when all selected handlers have left before delivery. */
-  unhandled(query: ActiveQuery): void
+  /** Routes the query again, after all selected handlers have left before delivery. */
+  retry(query: ActiveQuery, isLate: false): void
   /** Called once, when the query has ended. */
   ended(query: ActiveQuery): void
 }
@@ -141,7 +141,7 @@ export class ActiveQuery extends RunningQuery {
     // A handler that left before delivery is simply dropped. If it was the last one, the query needs to be routed again.
     this.targets = others
     if (others.length > 0) this.#targetFinished()
-    else this.#owner.unhandled(this)
+    else this.#owner.retry(this, false)
   }
 
   protected targetFailed(_target: HandlerTarget, failure: Failure): void {

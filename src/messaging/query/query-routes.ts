@@ -7,7 +7,6 @@ import { QueryRegistration } from './query-registration.js'
 
 /** The instances of one component that handle a query. */
 interface QueryComponent {
-  readonly name: string
   readonly registrations: QueryRegistration[]
   readonly selector: HandlerSelector
 }
@@ -106,7 +105,7 @@ export class QueryRoutes {
   #component(query: string, name: string): QueryComponent {
     const components = this.#queries.get(query) ?? new Map<string, QueryComponent>()
     this.#queries.set(query, components)
-    const component = components.get(name) ?? { name, registrations: [], selector: this.createSelector() }
+    const component = components.get(name) ?? { registrations: [], selector: this.createSelector() }
     components.set(name, component)
     return component
   }

@@ -28,16 +28,8 @@ export class HashRing<M> {
   readonly #added = new Set<M>()
   readonly #removed = new Set<M>()
 
-  get size(): number {
-    return this.#members.size
-  }
-
   has(member: M): boolean {
     return this.#members.has(member)
-  }
-
-  members(): IterableIterator<M> {
-    return this.#members.keys()
   }
 
   /** Adds a member or changes its weight. A member with a weight of 0 or less owns no keys. */

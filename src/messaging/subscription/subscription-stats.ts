@@ -28,11 +28,6 @@ export class SubscriptionCountTable {
     return created
   }
 
-  /** Returns the counters for a key without creating an entry. They are all zero for an unknown key. */
-  read(key: string): Readonly<SubscriptionCounts> {
-    return this.#counts.get(key) ?? emptySubscriptionCounts()
-  }
-
   entries(): IterableIterator<[string, Readonly<SubscriptionCounts>]> {
     return this.#counts.entries()
   }

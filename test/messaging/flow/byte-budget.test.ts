@@ -59,5 +59,5 @@ t.test('statistics do not retain huge names', async t => {
   const [timers, counts] = [new TimerTable(), new SubscriptionCountTable()]
   timers.record('default', 'order', LARGE, 'handler', 1)
   counts.get(LARGE)
-  t.same([timers.size, [...counts.entries()].length], [0, 0])
+  t.same([[...timers.values()].length, [...counts.entries()].length], [0, 0])
 })

@@ -27,7 +27,7 @@ t.test('nothing is sent without permits, and each item costs one permit', async 
   t.equal(queue.permits, 1)
   t.equal(queue.offer('c'), 'sent')
   t.equal(queue.offer('d'), 'queued')
-  t.equal(queue.sent, 3)
+  t.same(sent, ['a', 'b', 'c'])
 })
 
 t.test('items are sent by priority, and then in arrival order', async t => {
@@ -50,7 +50,6 @@ t.test('the queue accepts 10,000 items, or 11,000 if they have a positive priori
   for (let item = 0; item < 1000; item++) t.equal(queue.offer(`high ${item}`, 1), 'queued') || t.bailout()
   t.equal(queue.offer('hard', 100), 'rejected')
   t.equal(queue.waiting, 11_000)
-  t.equal(queue.rejected, 3)
   queue.addPermits(1001)
   t.equal(queue.waiting, 9999)
   t.equal(queue.offer('again', 0), 'queued')

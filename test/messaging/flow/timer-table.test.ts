@@ -20,7 +20,7 @@ t.test('a timer tracks the count, the total and the recent maximum', async t => 
     'the recent maximum has expired'
   )
   table.removeContext('default')
-  t.equal(table.size, 1)
+  t.equal([...table.values()].length, 1)
 })
 
 t.test('a full timer table evicts its oldest timer', async t => {

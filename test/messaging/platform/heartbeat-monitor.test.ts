@@ -49,7 +49,7 @@ t.test('heartbeats', async t => {
         return { cancel: () => {} }
       }
     }
-    const monitored = { lastHeartbeatMs: 0, hasBackpressure: false, version: '', send: () => {} }
+    const monitored = { lastHeartbeatMs: 0, hasBackpressure: false, version: '', write: () => true }
     const silent: unknown[] = []
     const sessions = [monitored as unknown as ClientSession]
     new HeartbeatMonitor(

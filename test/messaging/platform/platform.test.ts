@@ -1,30 +1,7 @@
 import t from 'tap'
-import { encodePlatformInfo } from '../../../src/messaging/index.js'
 import { reportsResults, supportsHeartbeats } from '../../../src/messaging/platform/client-version.js'
-import { PlatformInfo } from '../../../src/wire/generated/control.js'
-import { decodeMessage } from '../../../src/wire/index.js'
-import {
-  CommandResponses,
-  command,
-  commandResponse,
-  FakeStream,
-  messagingWith,
-  testNode
-} from '../fixtures.js'
+import { CommandResponses, command, commandResponse, FakeStream, messagingWith } from '../fixtures.js'
 import { ack, connect, info, processor } from '../platform-fixtures.js'
-
-t.test('the node returns its own address and tells the client to keep its connection', async t => {
-  t.same(decodeMessage(PlatformInfo, encodePlatformInfo(testNode, true)), {
-    primary: {
-      nodeName: 'node-1',
-      hostName: 'host-1.example.com',
-      grpcPort: 8124,
-      httpPort: 8024,
-      version: 0
-    },
-    sameConnection: true
-  })
-})
 
 t.test("a client's version determines whether it supports heartbeats and reports results", async t => {
   for (const version of [
@@ -146,7 +123,7 @@ t.test("a client's timers are removed when its last stream closes", async t => {
   stream.addPermits('handler', 5)
   messaging.commands.dispatch('default', command({ id: 'c1' }), new CommandResponses().reply)
   stream.respond(commandResponse('c1'))
-  t.equal(messaging.commands.stats.timers.size, 1)
+  t.equal([...messaging.commands.stats.timers.values()].length, 1)
   client.session.close('gone')
-  t.equal(messaging.commands.stats.timers.size, 0)
+  t.equal([...messaging.commands.stats.timers.values()].length, 0)
 })

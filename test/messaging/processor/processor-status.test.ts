@@ -73,14 +73,14 @@ t.test('10 free threads and 2 segments give a capacity of 12', async t => {
     availableThreads: 10,
     segmentStatus: [processorSegment(0, 2), processorSegment(1, 2)]
   })
-  t.equal((await messaging.processors.find(processorIdentity))?.instances[0]?.capacity, 12)
+  t.equal((await messaging.processors.list())[0]?.instances[0]?.capacity, 12)
 })
 
 t.test('the status lists segments, clients and warnings for operators', async t => {
   const overview = async (...reports: Partial<EventProcessorInfo>[]) => {
     const { messaging } = messagingWith()
     for (const [index, report] of reports.entries()) connectProcessor(messaging, `client-${index}`, report)
-    return processorOverview((await messaging.processors.find(processorIdentity)) as ProcessorStatus)
+    return processorOverview((await messaging.processors.list())[0] as ProcessorStatus)
   }
   t.same(
     await overview(

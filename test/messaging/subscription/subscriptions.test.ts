@@ -339,10 +339,10 @@ t.test('subscription query statistics', async t => {
     handler.update('s2')
     handler.update('s2')
     const { byQuery, byComponent } = queries.context('default').subscriptions
-    t.same(byQuery.read('find'), { total: 2, active: 2, updates: 3 })
-    t.same(byComponent.read('reports'), { total: 1, active: 1, updates: 2 })
-    t.same(byComponent.read('nobody'), { total: 0, active: 0, updates: 0 })
-    t.equal(queries.context('nowhere').subscriptions.byQuery.read('find').total, 0)
+    t.same(new Map(byQuery.entries()).get('find'), { total: 2, active: 2, updates: 3 })
+    t.same(new Map(byComponent.entries()).get('reports'), { total: 1, active: 1, updates: 2 })
+    t.notOk(new Map(byComponent.entries()).has('nobody'))
+    t.same([...queries.context('nowhere').subscriptions.byQuery.entries()], [])
   })
 
   t.test(
@@ -352,7 +352,7 @@ t.test('subscription query statistics', async t => {
       table.get('a').active = 1
       table.get('b').total = 7
       table.get('c').active = 1
-      t.equal(table.read('b').total, 0)
+      t.notOk(new Map(table.entries()).has('b'))
       table.get('d').total = 1
       t.same(
         [...table.entries()].map(([key]) => key),

@@ -22,9 +22,15 @@ t.test('GetPlatformServer names this node and registers no client', async t => {
   const { connect, messaging } = await startServer(t)
   const request = encodeMessage(ClientIdentification, identification)
   const response = await connect().unary('control.PlatformService/GetPlatformServer', request).answer
-  t.match(decodeMessage(PlatformInfo, response), {
+  t.same(decodeMessage(PlatformInfo, response), {
     sameConnection: true,
-    primary: { nodeName: 'node-1', hostName: 'host-1.example.com', grpcPort: 8124, httpPort: 8024 }
+    primary: {
+      nodeName: 'node-1',
+      hostName: 'host-1.example.com',
+      grpcPort: 8124,
+      httpPort: 8024,
+      version: 0
+    }
   })
   t.equal(messaging.clients.size, 0)
   await t.rejects(connect('nowhere').unary('control.PlatformService/GetPlatformServer', request).answer, {

@@ -70,7 +70,7 @@ export class QueryTestServer {
       transport: testTransport,
       port: 0,
       host: '127.0.0.1',
-      services: [queryService({ queries: this.queries, nodeName: 'node-1', log: silentLogger })],
+      services: [queryService(this.queries, { nodeName: 'node-1', log: silentLogger })],
       log: silentLogger,
       keepAliveMs: 0,
       keepAliveTimeoutMs: 5000,

@@ -1,8 +1,7 @@
 import t, { type Test } from 'tap'
 import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
-import { commandRoutes } from '../../../plugins/messaging/routes/command-routes.js'
-import { queryRoutes } from '../../../plugins/messaging/routes/query-routes.js'
+import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.js'
 import { ServerError } from '../../../src/wire/index.js'
 import { command, commandResponse, FakeStream, messagingWith } from '../../messaging/fixtures.js'
 import { queryRequest, queryResponse } from '../../messaging/query/fixtures.js'
@@ -12,7 +11,7 @@ import { ErrorLog, inject, serve, textRoute } from './fixtures.js'
 async function serveMessaging(t: Test) {
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
-  const app = await serve(t, [clientRoutes(messaging), queryRoutes(messaging), commandRoutes(messaging)])
+  const app = await serve(t, [clientRoutes(messaging), handlerRoutes(messaging)])
   const commandHandler = (context: string, clientId: string, componentName: string, commands: string[]) => {
     const out = new FakeStream()
     const stream = messaging.commands.openHandlerStream(context, out)

@@ -1,7 +1,6 @@
 import t, { type Test } from 'tap'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
-import { commandRoutes } from '../../../plugins/messaging/routes/command-routes.js'
-import { queryRoutes } from '../../../plugins/messaging/routes/query-routes.js'
+import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.js'
 import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { defineRpc, rpcHandler } from '../../../src/peers/index.js'
 import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
@@ -16,7 +15,7 @@ function threeNodes(t: Test) {
   const get = async (node: string, url: string) => {
     const app = await serve(
       t,
-      [clientRoutes, queryRoutes, commandRoutes].map(routes => routes(cluster.get(node)))
+      [clientRoutes, handlerRoutes].map(routes => routes(cluster.get(node)))
     )
     return cluster.finish(inject(app, url))
   }
