@@ -56,19 +56,8 @@ export class MessageStats {
         if (target === undefined) continue
         connections.push({ ...target, ...NO_TRAFFIC, handledPerSecond: perSecond, errorsPerSecond })
         const [p99Ms = 0] = DurationWindow.percentilesMs([timer.durations], [0.99])
-        const { application } = target
-        handlers.push({
-          kind,
-          name,
-          application,
-          context,
-          ...UNUSED,
-          count,
-          errors,
-          perSecond,
-          totalMs,
-          p99Ms
-        })
+        const traffic = { count, errors, perSecond, totalMs, p99Ms }
+        handlers.push({ kind, name, application: target.application, context, ...UNUSED, ...traffic })
       }
     }
     return { clients, connections: sumConnections(connections), handlers: sumHandlers(handlers) }

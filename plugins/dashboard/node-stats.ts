@@ -48,16 +48,8 @@ export interface StatsSources {
 }
 
 /** Returns a function that reads the stats of this node, including the timestamps of the events at `positions`. */
-export function createNodeStatsReader({
-  administration,
-  messaging,
-  eventStore,
-  streams,
-  transformations,
-  info,
-  clock,
-  backupHealth
-}: StatsSources) {
+export function createNodeStatsReader(sources: StatsSources) {
+  const { administration, messaging, eventStore, streams, transformations, info, clock } = sources
   const messages = new MessageStats(messaging, clock)
   const rates = new Rates(clock)
   return async (positions: readonly EventPosition[]): Promise<NodeStats> => {
@@ -72,7 +64,7 @@ export function createNodeStatsReader({
         if (timestampMs !== undefined) timestamps.push({ ...position, timestampMs })
       }
     }
-    const backup = await backupHealth?.()
+    const backup = await sources.backupHealth?.()
     return {
       process: {
         version: info.version,

@@ -68,15 +68,9 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     yield gauge(
       'myelin.dashboard.streams',
       'Number of dashboards that are streaming the cluster state',
-      this.#streams,
-      {}
+      this.#streams
     )
-    yield counter(
-      'myelin.dashboard.rounds',
-      'Number of times stats were collected',
-      this.collector.rounds,
-      {}
-    )
+    yield counter('myelin.dashboard.rounds', 'Number of times stats were collected', this.collector.rounds)
   }
 
   #open(request: StateRequest): HttpResponse<never> {

@@ -1,3 +1,4 @@
+import { groupBy } from '../../src/kernel/index.js'
 import type { Connection, Handler } from './state.js'
 
 /** Sums the rows that have the same application, context and node. */
@@ -35,11 +36,6 @@ export function sumHandlers(rows: readonly Handler[]): Handler[] {
 
 /** Merges rows with the same key. The result is sorted by key, so that rows do not move between refreshes. */
 function combine<T>(rows: readonly T[], keyOf: (row: T) => string, add: (one: T, other: T) => T): T[] {
-  const sums = new Map<string, T>()
-  for (const row of rows) {
-    const key = keyOf(row)
-    const sum = sums.get(key)
-    sums.set(key, sum === undefined ? row : add(sum, row))
-  }
-  return [...sums.keys()].sort().map(key => sums.get(key)!)
+  const groups = groupBy(rows, keyOf)
+  return [...groups.keys()].sort().map(key => groups.get(key)!.reduce(add))
 }

@@ -33,12 +33,11 @@ import { callerRoute, loginRoutes, plainLoginPage } from './access/login-routes.
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
 import { logSecuritySettings } from './audit.js'
+import { diskMeters, diskSpaceHealth } from './disk-space.js'
 import { HttpListener } from './http-listener.js'
-import { diskMeters } from './meters/disk-meters.js'
 import { logMeters } from './meters/log-meters.js'
 import { processMeters } from './meters/process-meters.js'
 import { RequestMeters } from './meters/request-meters.js'
-import { alwaysUp, diskSpaceHealth } from './node-health.js'
 import { documentRoutes } from './openapi/document-routes.js'
 import { swaggerRoutes } from './openapi/swagger-routes.js'
 import { NO_DASHBOARD_MESSAGE, rootRoutes, versionRoute } from './page-route.js'
@@ -110,13 +109,12 @@ export default definePlugin({
     services.get(HttpEndpoint).port = main.port
     if (pages !== undefined) services.get(DashboardAddress).url = main.url(hostName)
     if (actuatorPort === undefined) return open
-    const portProperty = 'management.server.port'
     const own = new HttpListener({
       ...common,
       tls: resolvePortTls(services, settings, 'actuator'),
       hosts: options.actuatorHosts,
       port: actuatorPort,
-      portProperty,
+      portProperty: 'management.server.port',
       contextPath: ''
     })
     open.push(own)
@@ -151,10 +149,7 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
       alwaysUp('ping'),
       ...(options.livenessState ? [alwaysUp('livenessState')] : []),
       ...(options.readinessState ? [readinessHealth(info, administration, services.get(Clock))] : []),
-      diskSpaceHealth({
-        stores,
-        thresholdBytes: settings.number('management.health.diskspace.threshold')
-      })
+      diskSpaceHealth({ stores, thresholdBytes: settings.number('management.health.diskspace.threshold') })
     ],
     showsDetails: options.showsDetails,
     healthCode: options.healthCode,
@@ -171,6 +166,10 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
     configuration: services.get(ConfigurationReport),
     profiles: settings.list('spring.profiles.active')
   }
+}
+
+function alwaysUp(name: string): HealthCheck {
+  return { name, check: () => ({ status: 'UP' }) }
 }
 
 function productName(services: Services, settings: Settings): string {

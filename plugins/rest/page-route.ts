@@ -55,13 +55,7 @@ export function rootRoutes(
 }
 
 /** Returns the route that reports the product name and the protocol version. */
-export function versionRoute({
-  product,
-  version
-}: {
-  readonly product: string
-  readonly version: string
-}): HttpRoute {
+export function versionRoute({ product, version }: Record<'product' | 'version', string>): HttpRoute {
   return defineRoute({
     method: 'GET',
     path: '/v1/public/version',

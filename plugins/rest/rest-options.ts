@@ -6,35 +6,10 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 
-/** The settings of the HTTP port and the actuator. */
-export interface RestOptions {
-  /** Addresses to try in order. The IPv4 wildcard is used only if the machine has no IPv6. */
-  readonly hosts: readonly string[]
-  readonly port: number
-  readonly contextPath: string
-  readonly trustProxy: boolean
-  /** Maximum number of connections per port. */
-  readonly connectionsMax: number
-  /** The actuator's own port, or undefined if it shares the main HTTP port. */
-  readonly actuatorPort: number | undefined
-  /** Like `hosts`, for the actuator's own port. */
-  readonly actuatorHosts: readonly string[]
-  readonly actuatorPath: string
-  readonly exposes: (endpoint: string) => boolean
-  /** Which callers see the components and details of the health response. */
-  readonly showsDetails: 'always' | 'when-authorized' | 'never'
-  readonly healthCode: (status: HealthStatus) => number
-  readonly probes: boolean
-  /** Whether health includes the `livenessState` component. `readinessState` works the same way. */
-  readonly livenessState: boolean
-  readonly readinessState: boolean
-  readonly showsInfo: boolean
-  /** Idle time after which a browser session expires. */
-  readonly sessionTimeoutMs: number
-}
+export type RestOptions = Readonly<ReturnType<typeof restOptions>>
 
-/** Reads the options from the properties. Throws if a path prefix is invalid. */
-export function restOptions(settings: Settings): RestOptions {
+/** Reads the options of the HTTP port and the actuator from the properties. Throws if a path prefix is invalid. */
+export function restOptions(settings: Settings) {
   const port = settings.number('server.port')
   const actuatorPort = settings.number('management.server.port')
   return {
@@ -43,10 +18,11 @@ export function restOptions(settings: Settings): RestOptions {
     contextPath: pathPrefix(settings, 'server.servlet.context-path'),
     trustProxy: (settings.string('server.forward-headers-strategy') ?? 'none') !== 'none',
     connectionsMax: settings.number('server.tomcat.max-connections'),
+    /** Undefined if the actuator shares the main HTTP port. */
     actuatorPort: actuatorPort === port ? undefined : actuatorPort,
     actuatorPath: pathPrefix(settings, 'management.endpoints.web.base-path'),
     actuatorHosts: hostsOf(settings.string('management.server.address') || settings.string('server.address')),
-    exposes: endpoint => isEndpointAvailable(settings, endpoint),
+    exposes: (endpoint: string) => isEndpointAvailable(settings, endpoint),
     showsDetails: showsDetails(settings),
     healthCode: healthCode(settings),
     probes: probes(settings),
@@ -57,7 +33,8 @@ export function restOptions(settings: Settings): RestOptions {
   }
 }
 
-function showsDetails(settings: Settings): RestOptions['showsDetails'] {
+/** Reads which callers see the components and details of the health response. */
+function showsDetails(settings: Settings): 'always' | 'when-authorized' | 'never' {
   const value = settings.string('management.endpoint.health.show-details')
   return value === 'always' || value === 'when-authorized' ? value : 'never'
 }
@@ -71,6 +48,7 @@ function pathPrefix(settings: Settings, property: PropertyName): string {
   )
 }
 
+/** Returns the addresses to try in order. The IPv4 wildcard is used only if the machine has no IPv6. */
 function hostsOf(address: string | undefined): readonly string[] {
   const host = bindAddress(address)
   return host === undefined ? ['::', '0.0.0.0'] : [host]

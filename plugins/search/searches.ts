@@ -7,22 +7,19 @@ import {
   type Timer,
   token
 } from '../../src/kernel/index.js'
+import type { SearchOptions } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { Evaluator, type EvaluatorLimits } from './evaluator.js'
 
-export interface SearchLimits extends EvaluatorLimits {
+export interface SearchLimits
+  extends EvaluatorLimits,
+    Pick<SearchOptions, 'defaultLimit' | 'rowsMax' | 'rowBytesMax'> {
   /** myelin.search.concurrent-max */
   readonly concurrentMax: number
   /** myelin.search.concurrent-per-caller-max */
   readonly concurrentPerCallerMax: number
   /** myelin.search.waiting-rows-max */
   readonly waitingRowsMax: number
-  /** myelin.search.rows-max */
-  readonly rowsMax: number
-  /** myelin.search.row-size-max */
-  readonly rowBytesMax: number
-  /** axoniq.axonserver.query.limit */
-  readonly defaultLimit: number
   /** axoniq.axonserver.query.timeout */
   readonly timeoutMs: number
 }

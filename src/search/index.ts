@@ -1,5 +1,3 @@
-export { eventExpression } from './expressions/compiler.js'
 export type { Scope } from './pipeline/scope.js'
 export { Search, type SearchOptions } from './search.js'
 export { compileSelection, type PayloadPath, type Selection, type SelectionResult } from './selection.js'
-export { textOf } from './values/value.js'

@@ -1,11 +1,16 @@
 import t from 'tap'
-import { eventExpression, Search, type SearchOptions, textOf } from '../../src/search/index.js'
+import { Compiler } from '../../src/search/expressions/compiler.js'
+import { EVENT_COLUMNS, eventCells } from '../../src/search/expressions/event-columns.js'
+import { Search, type SearchOptions } from '../../src/search/index.js'
+import { Parser } from '../../src/search/syntax/parser.js'
+import { textOf } from '../../src/search/values/value.js'
 import { TaggedEvent } from '../../src/wire/generated/dcb.js'
 import { Event } from '../../src/wire/generated/event.js'
 import {
   encodeMessage,
   encodeTypedMap,
   readEmbeddedMessage,
+  readEventContent,
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
@@ -60,6 +65,11 @@ function tableOf(query: string, step = 1): string {
     }
   }
   return [...rows.values()].sort().join(' ')
+}
+
+function eventExpression(text: string) {
+  const evaluate = new Compiler(EVENT_COLUMNS).compile(new Parser(text).query(0).stages[0]!)
+  return (stored: Buffer, token: number) => evaluate(eventCells(readEventContent(stored, token), token), [])
 }
 
 t.test('evaluates expressions', async t => {

@@ -1,42 +1,26 @@
-import { Type } from '../../../src/api/index.js'
-import type {
-  ConfigurationReport,
-  HealthCheck,
-  HealthStatus,
-  LoggerControl,
-  MetricsSource
-} from '../../../src/kernel/index.js'
+import { type Infer, Type } from '../../../src/api/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { requestPath } from '../incoming-request.js'
-import type { RestOptions } from '../rest-options.js'
 import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
-import { environmentRoutes } from './environment-routes.js'
-import { healthRoutes } from './health-routes.js'
-import { loggersRoutes } from './loggers-routes.js'
-import { metricsRoutes, prometheusRoute } from './metrics-routes.js'
+import { type EnvironmentRoutesOptions, environmentRoutes } from './environment-routes.js'
+import { type HealthRoutesOptions, healthRoutes } from './health-routes.js'
+import { type LoggersRoutesOptions, loggersRoutes } from './loggers-routes.js'
+import { type MetricsRoutesOptions, metricsRoutes, prometheusRoute } from './metrics-routes.js'
 
-export interface ActuatorOptions {
+export interface ActuatorOptions extends HealthRoutesOptions, MetricsRoutesOptions, EnvironmentRoutesOptions {
   /** The prefix of the actuator's paths: either empty, or with a leading slash and no trailing one. */
   readonly basePath: string
   readonly exposes: (endpoint: string) => boolean
   /** Whether to omit the list of endpoints at the base path. */
   readonly hidesLinks?: boolean
   readonly app: { readonly name: string; readonly description: string; readonly version: string } | undefined
-  readonly checks: readonly HealthCheck[]
-  readonly showsDetails: RestOptions['showsDetails']
-  readonly healthCode: (status: HealthStatus) => number
-  /** Whether to serve the liveness and readiness probes at their own paths. */
-  readonly probes: boolean
-  readonly sources: readonly MetricsSource[]
-  readonly nodeName: string
-  readonly logging: Pick<LoggerControl, 'logger' | 'levels' | 'setLevel'>
-  readonly configuration: ConfigurationReport
-  readonly profiles: readonly string[]
+  readonly logging: LoggersRoutesOptions['logging']
 }
 
 interface Endpoint {
   readonly name: string
-  readonly links: readonly (readonly [name: string, path: string])[]
+  /** Links besides the endpoint's own, as URI templates by name. */
+  readonly templates?: Readonly<Record<string, string>>
   readonly routes: readonly HttpRoute[]
 }
 
@@ -54,10 +38,13 @@ export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
     responses: { 200: actuatorContent('The links by name', Type.Object({ _links: Type.Dictionary(Link) })) },
     handle(request) {
       const base = `${request.protocol}://${request.host}${requestPath(request)}`
-      const links = [['self', ''] as const, ...endpoints.flatMap(endpoint => endpoint.links)].map(
-        ([name, path]) => [name, { href: base + path, templated: path.includes('{') }] as const
-      )
-      return { type: actuatorType(request), json: { _links: Object.fromEntries(links) } }
+      const links: Record<string, Infer<typeof Link>> = { self: { href: base, templated: false } }
+      for (const { name, templates = {} } of endpoints) {
+        links[name] = { href: `${base}/${name}`, templated: false }
+        for (const [link, path] of Object.entries(templates))
+          links[link] = { href: `${base}/${name}/${path}`, templated: true }
+      }
+      return { type: actuatorType(request), json: { _links: links } }
     }
   })
   return [...routes, linksRoute]
@@ -65,40 +52,16 @@ export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
 
 function allEndpoints(options: ActuatorOptions): Endpoint[] {
   return [
-    {
-      name: 'health',
-      links: [
-        ['health', '/health'],
-        ['health-path', '/health/{*path}']
-      ],
-      routes: healthRoutes(options)
-    },
-    { name: 'info', links: [['info', '/info']], routes: [infoRoute(options)] },
+    { name: 'health', templates: { 'health-path': '{*path}' }, routes: healthRoutes(options) },
+    { name: 'info', routes: [infoRoute(options)] },
     {
       name: 'metrics',
-      links: [
-        ['metrics', '/metrics'],
-        ['metrics-requiredMetricName', '/metrics/{requiredMetricName}']
-      ],
+      templates: { 'metrics-requiredMetricName': '{requiredMetricName}' },
       routes: metricsRoutes(options)
     },
-    { name: 'prometheus', links: [['prometheus', '/prometheus']], routes: [prometheusRoute(options)] },
-    {
-      name: 'loggers',
-      links: [
-        ['loggers', '/loggers'],
-        ['loggers-name', '/loggers/{name}']
-      ],
-      routes: loggersRoutes(options)
-    },
-    {
-      name: 'env',
-      links: [
-        ['env', '/env'],
-        ['env-toMatch', '/env/{toMatch}']
-      ],
-      routes: environmentRoutes(options)
-    }
+    { name: 'prometheus', routes: [prometheusRoute(options)] },
+    { name: 'loggers', templates: { 'loggers-name': '{name}' }, routes: loggersRoutes(options) },
+    { name: 'env', templates: { 'env-toMatch': '{toMatch}' }, routes: environmentRoutes(options) }
   ]
 }
 

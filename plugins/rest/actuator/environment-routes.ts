@@ -9,6 +9,7 @@ export interface EnvironmentRoutesOptions {
   readonly profiles: readonly string[]
 }
 
+const COMMON = { ...ACTUATOR_GET, operation: 'ADMINISTER_NODE', adminContext: true } as const
 /** Tools expect properties with these names to be masked, in addition to those declared as secret. */
 const SECRET_NAMES = /password|secret|key|token|credentials/i
 
@@ -17,10 +18,8 @@ export function environmentRoutes(options: EnvironmentRoutesOptions): HttpRoute[
   const { basePath, configuration, profiles: activeProfiles } = options
   return [
     defineRoute({
-      ...ACTUATOR_GET,
+      ...COMMON,
       path: `${basePath}/env`,
-      operation: 'ADMINISTER_NODE',
-      adminContext: true,
       summary: 'List the configuration of this node',
       responses: { 200: actuatorContent('Secrets are masked', EnvironmentJson) },
       handle(request) {
@@ -32,10 +31,8 @@ export function environmentRoutes(options: EnvironmentRoutesOptions): HttpRoute[
       }
     }),
     defineRoute({
-      ...ACTUATOR_GET,
+      ...COMMON,
       path: `${basePath}/env/:property`,
-      operation: 'ADMINISTER_NODE',
-      adminContext: true,
       summary: 'Get a configuration property',
       params: Type.Object({
         property: Type.String({ description: 'Property name', examples: ['server.port'] })

@@ -18,6 +18,7 @@ export interface HealthRoutesOptions {
   readonly checks: readonly HealthCheck[]
   readonly basePath: string
   readonly showsDetails: RestOptions['showsDetails']
+  /** Whether to serve the liveness and readiness probes at their own paths. */
   readonly probes: boolean
   /** Maps a health status to an HTTP status. */
   readonly healthCode: (status: HealthStatus) => number
@@ -58,8 +59,11 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
         503: UNHEALTHY
       },
       async handle(request) {
-        const components = await checkAll(checks)
-        const health = { status: worst(Object.values(components).map(({ status }) => status)), components }
+        const results = await Promise.all(
+          checks.map(async check => [check.name, await runCheck(check)] as const)
+        )
+        const worst = SEVERITY.find(status => results.some(([, health]) => health.status === status))
+        const health = { status: worst ?? 'UNKNOWN', components: Object.fromEntries(results) }
         return respond(request, health, probes ? { groups: Object.keys(PROBES) } : {})
       }
     }),
@@ -95,11 +99,6 @@ function shared(check: HealthCheck): HealthCheck {
   return { name: check.name, check: coalesced(systemClock, () => check.check()) }
 }
 
-async function checkAll(checks: readonly HealthCheck[]): Promise<Record<string, Health>> {
-  const results = await Promise.all(checks.map(async check => [check.name, await runCheck(check)] as const))
-  return Object.fromEntries(results)
-}
-
 /** Runs a check. If it throws, its component is reported as DOWN instead of failing the request. */
 async function runCheck(check: HealthCheck): Promise<Health> {
   try {
@@ -107,8 +106,4 @@ async function runCheck(check: HealthCheck): Promise<Health> {
   } catch (error) {
     return { status: 'DOWN', details: { error: reasonOf(error) } }
   }
-}
-
-function worst(statuses: readonly HealthStatus[]): HealthStatus {
-  return SEVERITY.find(status => statuses.includes(status)) ?? 'UNKNOWN'
 }

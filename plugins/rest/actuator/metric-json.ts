@@ -29,7 +29,7 @@ function describe(
   measurements: string,
   tags: readonly Tag[]
 ): string {
-  const head = JSON.stringify({ name, description, ...(unit === undefined ? {} : { baseUnit: unit }) })
+  const head = JSON.stringify({ name, description, baseUnit: unit })
   return `${head.slice(0, -1)},"measurements":[${measurements}],"availableTags":${JSON.stringify(tags)}}`
 }
 
@@ -51,12 +51,10 @@ function statistics(measurements: readonly Measurement[]): string {
   const count = sum(({ value }) => value)
   if (kind !== 'timer') return statistic(kind === 'counter' ? 'COUNT' : 'VALUE', count)
   const maxSeconds = measurements.reduce((max, measurement) => Math.max(max, measurement.maxSeconds ?? 0), 0)
+  const totalSeconds = sum(({ totalSeconds }) => totalSeconds)
   return [
     statistic('COUNT', count),
-    statistic(
-      'TOTAL_TIME',
-      sum(({ totalSeconds }) => totalSeconds)
-    ),
+    statistic('TOTAL_TIME', totalSeconds),
     statistic('MAX', maxSeconds)
   ].join(',')
 }

@@ -92,10 +92,8 @@ function meter(all: readonly Measurement[], name: string, tags: TagFilter): stri
   }
   const timers = all.filter(timer => hasPercentiles(timer) && timer.name + PERCENTILE_SUFFIX === name)
   const phi = tags.find(([key]) => key === 'phi')?.[1]
-  const matching = filterByTags(
-    timers,
-    tags.filter(([key]) => key !== 'phi')
-  )
+  const otherTags = tags.filter(([key]) => key !== 'phi')
+  const matching = filterByTags(timers, otherTags)
   const isKnown = phi === undefined || QUANTILES.includes(phi)
   return matching.length === 0 || !isKnown ? undefined : percentileJson(matching, phi)
 }

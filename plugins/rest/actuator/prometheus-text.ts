@@ -1,4 +1,4 @@
-import type { Measurement } from '../../../src/kernel/index.js'
+import { groupBy, type Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, percentilesSeconds, QUANTILES } from './percentiles.js'
 
 /**
@@ -6,14 +6,7 @@ import { hasPercentiles, percentilesSeconds, QUANTILES } from './percentiles.js'
  * `prom-client` renders all series in one tick, which would delay heartbeats.
  */
 export function* prometheusLines(measurements: readonly Measurement[]): Iterable<string> {
-  const families = new Map<string, Measurement[]>()
-  for (const measurement of measurements) {
-    const name = prometheusName(measurement)
-    const family = families.get(name)
-    if (family === undefined) families.set(name, [measurement])
-    else family.push(measurement)
-  }
-  for (const [name, family] of families) yield* lines(name, family)
+  for (const [name, family] of groupBy(measurements, prometheusName)) yield* lines(name, family)
 }
 
 function lines(name: string, family: readonly Measurement[]): string[] {

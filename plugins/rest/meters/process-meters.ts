@@ -38,19 +38,14 @@ export function processMeters({ startedAtMs }: KernelInfo): MetricsSource {
 /** `heap` is the memory that V8 manages. Message buffers and caches live outside it. */
 function* memory(): Iterable<Measurement> {
   const { heapUsed, heapTotal, external, rss } = memoryUsage()
+  const heapMax = getHeapStatistics().heap_size_limit
   const heap = { area: 'heap', id: 'v8' }
   const buffers = { area: 'nonheap', id: 'buffers' }
   yield gauge('jvm.memory.used', 'Memory in use', heapUsed, heap, 'bytes')
   yield gauge('jvm.memory.used', 'Memory in use', external, buffers, 'bytes')
   yield gauge('jvm.memory.committed', 'Memory allocated', heapTotal, heap, 'bytes')
   yield gauge('jvm.memory.committed', 'Memory allocated', external, buffers, 'bytes')
-  yield gauge(
-    'jvm.memory.max',
-    'Maximum memory, or -1 if unlimited',
-    getHeapStatistics().heap_size_limit,
-    heap,
-    'bytes'
-  )
+  yield gauge('jvm.memory.max', 'Maximum memory, or -1 if unlimited', heapMax, heap, 'bytes')
   yield gauge('jvm.memory.max', 'Maximum memory, or -1 if unlimited', -1, buffers, 'bytes')
   yield gauge('myelin.process.resident', 'Resident set size of this process', rss, {}, 'bytes')
 }

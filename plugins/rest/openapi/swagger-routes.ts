@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { Type } from '../../../src/api/index.js'
+import { readProduct } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { HTML_PAGE, redirect } from '../page-route.js'
 
@@ -39,6 +39,8 @@ const FILE_TYPES: ReadonlyMap<string, string> = new Map([
   ['swagger-ui-bundle.js.LICENSE.txt', 'text/plain; charset=utf-8']
 ])
 
+/** Where `scripts/packaging/swagger-ui.mjs` copies the files to. */
+const DIRECTORY = 'dist/bundle/swagger-ui'
 const COMMON = { method: 'GET', operation: 'AUTHENTICATED', group: 'Documentation' } as const
 
 /** Returns the routes of Swagger UI. Each file is read when it is first requested, and then cached. */
@@ -73,7 +75,7 @@ export function swaggerRoutes(): HttpRoute[] {
       async handle({ params: { file } }) {
         const type = FILE_TYPES.get(file)
         if (type === undefined) throw new BadRequest('No such file', 404)
-        if (!files.has(file)) files.set(file, readCopy(file))
+        if (!files.has(file)) files.set(file, readFile(join(readProduct().directory, DIRECTORY, file)))
         const body = await files.get(file)!.catch(cause => {
           files.delete(file)
           throw new Error(`Cannot read the Swagger UI file ${file}. In a checkout, run "npm run bundle"`, {
@@ -84,10 +86,4 @@ export function swaggerRoutes(): HttpRoute[] {
       }
     })
   ]
-}
-
-/** Reads a file that `scripts/packaging/swagger-ui.mjs` has copied into the bundle. */
-async function readCopy(name: string): Promise<Buffer> {
-  const manifest = createRequire(import.meta.url).resolve('myelin/package.json')
-  return readFile(join(manifest, '../dist/bundle/swagger-ui', name))
 }

@@ -1,10 +1,8 @@
-import { readEventContent } from '../../wire/index.js'
 import type { Call, Term } from '../syntax/parser.js'
-import { Parser } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
 import { isTrue, keyOf, textOf, type Value } from '../values/value.js'
 import { type Accumulator, AGGREGATES } from './aggregates.js'
-import { type Cells, EVENT_COLUMNS, eventCells } from './event-columns.js'
+import { type Cells, EVENT_COLUMNS } from './event-columns.js'
 import { FUNCTIONS, type QueryFunction } from './functions.js'
 
 /**
@@ -64,15 +62,6 @@ export class Compiler {
       return accumulators[slot](input(cells, accumulators))
     }
   }
-}
-
-/**
- * Compiles one expression over a stored event, such as `payloadType = "Paid"`. Compilation and evaluation throw AXONIQ-2511 on error. The
- * result runs on the calling thread without a time limit, and `jsonpath` and `xpath` can be slow.
- */
-export function eventExpression(text: string): (stored: Buffer, token: number) => Value {
-  const evaluate = new Compiler(EVENT_COLUMNS).compile(new Parser(text).expression())
-  return (stored, token) => evaluate(eventCells(readEventContent(stored, token), token), [])
 }
 
 /** Returns the name of the column that a term produces. */

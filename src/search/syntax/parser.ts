@@ -41,7 +41,7 @@ const OPERATOR_PRECEDENCE = new Map(
 )
 const PRECEDENCE = { not: 3, infixFunction: 6, sign: 9 }
 
-/** Parses a query or an expression by precedence climbing. Throws a `QueryError` that gives the position and what was expected there. */
+/** Parses a query by precedence climbing. Throws a `QueryError` that gives the position and what was expected there. */
 export class Parser {
   readonly #tokens: readonly Token[]
   #position = 0
@@ -65,13 +65,6 @@ export class Parser {
     }
     this.#expect('', 'an operator, | or the end of the query')
     return { stages, sinceMs: starts.length === 0 ? undefined : Math.max(...starts) }
-  }
-
-  /** Parses the text as a single expression. */
-  expression(): Term {
-    const term = this.#term()
-    this.#expect('', 'an operator or the end of the query')
-    return term
   }
 
   #windowStart(nowMs: number): number {

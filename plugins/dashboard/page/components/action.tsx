@@ -1,48 +1,39 @@
 import { signal, useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
+import { Button } from './layout.js'
 
 const NOTICE_MS = 6000
 
 export const notice = signal<{ message: string; isError?: boolean } | undefined>(undefined)
 
-/** Shows the result or error of a change as a notice. */
-export async function showOutcome(outcome: Promise<string>): Promise<void> {
-  notice.value = await outcome.then(
-    message => ({ message }),
-    (error: Error) => ({ message: error.message, isError: true })
-  )
+interface ActionProps {
+  readonly label: string
+  readonly run: () => Promise<string>
+  readonly isPossible?: boolean
+  /** If set, the button is a toggle and this is its state. */
+  readonly isOn?: boolean
 }
 
 /** A button that applies a change immediately. It ignores double clicks, and clicks while the change is in progress. */
-export function ActionButton({
-  label,
-  run,
-  isPossible = true,
-  isOn
-}: {
-  label: string
-  run: () => Promise<string>
-  isPossible?: boolean
-  /** If set, the button is a toggle and this is its state. */
-  isOn?: boolean
-}) {
+export function ActionButton({ label, run, isPossible = true, isOn }: ActionProps) {
   const isBusy = useSignal(false)
   const act = async ({ detail: clicks }: MouseEvent) => {
     if (isBusy.value || clicks > 1) return
     isBusy.value = true
-    await showOutcome(run())
+    notice.value = await run().then(
+      message => ({ message }),
+      (error: Error) => ({ message: error.message, isError: true })
+    )
     isBusy.value = false
   }
   return (
-    <button
-      type="button"
+    <Button
+      label={label}
       disabled={!isPossible}
       aria-disabled={isBusy.value}
       aria-pressed={isOn}
       onClick={act}
-    >
-      {label}
-    </button>
+    />
   )
 }
 
@@ -61,9 +52,7 @@ export function Notice() {
       {shown && (
         <p class={`callout row ${shown.isError ? 'broken' : 'works'}`}>
           {shown.message || 'Done'}
-          <button type="button" onClick={dismiss}>
-            Dismiss
-          </button>
+          <Button label="Dismiss" onClick={dismiss} />
         </p>
       )}
     </div>

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Form, type FormProps } from './form.js'
+import { Button } from './layout.js'
 
 interface DialogProps extends FormProps {
   readonly title: string
@@ -12,15 +13,13 @@ const open = signal<DialogProps | undefined>(undefined)
 /** A button that opens a form in a dialog. The children are the form's fields. */
 export function DialogButton({ label, ...props }: DialogProps & { label: string }) {
   return (
-    <button
-      type="button"
+    <Button
+      label={label}
       class={props.confirm === undefined ? '' : 'danger'}
       onClick={() => {
         open.value = props
       }}
-    >
-      {label}
-    </button>
+    />
   )
 }
 

@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals'
-import type { ComponentChildren } from 'preact'
+import type { ComponentChildren, InputHTMLAttributes } from 'preact'
 import { notice } from './action.js'
-import { ErrorMessage } from './layout.js'
+import { Button, ErrorMessage } from './layout.js'
 
 export type FormValues = Readonly<Record<string, string>>
 
@@ -38,15 +38,13 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
     <form class="fields" onSubmit={send}>
       {children}
       {confirm !== undefined && (
-        <label>
-          Type {confirm} to confirm
-          <input
-            autocomplete="off"
-            onInput={event => {
-              typed.value = event.currentTarget.value
-            }}
-          />
-        </label>
+        <Field
+          label={`Type ${confirm} to confirm`}
+          autocomplete="off"
+          onInput={event => {
+            typed.value = event.currentTarget.value
+          }}
+        />
       )}
       <ErrorMessage message={rejection.value} />
       <div class="row">
@@ -59,11 +57,7 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
         >
           {submit}
         </button>
-        {close && (
-          <button type="button" onClick={close}>
-            Cancel
-          </button>
-        )}
+        {close && <Button label="Cancel" onClick={close} />}
       </div>
     </form>
   )
@@ -73,6 +67,16 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
 export function submittedValues(event: Event): FormValues {
   event.preventDefault()
   return Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement)) as FormValues
+}
+
+/** An input with a label. */
+export function Field({ label, ...attributes }: { label: string } & InputHTMLAttributes) {
+  return (
+    <label>
+      {label}
+      <input {...attributes} />
+    </label>
+  )
 }
 
 interface SelectProps {

@@ -1,19 +1,20 @@
-import type { ComponentChildren } from 'preact'
+import type { ButtonHTMLAttributes, ComponentChildren, RenderableProps } from 'preact'
 import type { Severity, State } from '../../state.js'
 import { names } from '../format.js'
 import { silentNodes } from '../history.js'
 import { link } from '../route.js'
 
+/** A button that does not submit the form that contains it. */
+export function Button({ label, ...attributes }: { label: string } & ButtonHTMLAttributes) {
+  return (
+    <button type="button" {...attributes}>
+      {label}
+    </button>
+  )
+}
+
 /** The title of a view. The children are its buttons. */
-export function Heading({
-  title,
-  note,
-  children
-}: {
-  title: string
-  note?: ComponentChildren
-  children?: ComponentChildren
-}) {
+export function Heading({ title, note, children }: RenderableProps<{ title: string; note?: string }>) {
   return (
     <div class="heading">
       <div>
@@ -34,11 +35,7 @@ export function Tile({
   label,
   value,
   children
-}: {
-  label: string
-  value: ComponentChildren
-  children?: ComponentChildren
-}) {
+}: RenderableProps<{ label: string; value: ComponentChildren }>) {
   return (
     <div class="panel tile">
       <small>{label}</small>

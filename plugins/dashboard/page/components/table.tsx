@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { number } from '../format.js'
 import { route, updateParameters } from '../route.js'
+import { Button } from './layout.js'
 
 const ROWS_PER_PAGE = 25
 /** Tables with fewer rows do not show a filter. */
@@ -36,16 +37,8 @@ interface TableProps<T> {
 }
 
 /** A table with filtering, sorting and pagination. The children are its toolbar buttons. */
-export function Table<T>({
-  title,
-  rows,
-  columns,
-  textOf,
-  empty,
-  isExcerpt,
-  status,
-  children
-}: TableProps<T>) {
+export function Table<T>(props: TableProps<T>) {
+  const { title, rows, columns, textOf, empty, isExcerpt, status, children } = props
   const filterName = title.toLowerCase().replaceAll(' ', '-')
   const pageName = `${filterName}-page`
   const orderName = `${filterName}-by`
@@ -80,20 +73,16 @@ export function Table<T>({
               <span class="muted">
                 Page {page} of {pages}
               </span>
-              <button
-                type="button"
+              <Button
+                label="Previous"
                 disabled={page === 1}
                 onClick={() => updateParameters({ [pageName]: page - 1 })}
-              >
-                Previous
-              </button>
-              <button
-                type="button"
+              />
+              <Button
+                label="Next"
                 disabled={page === pages}
                 onClick={() => updateParameters({ [pageName]: page + 1 })}
-              >
-                Next
-              </button>
+              />
             </>
           )}
           {!isExcerpt && (rows.length >= FILTER_ROWS_MIN || filter !== '') && (
@@ -128,9 +117,7 @@ export function Table<T>({
                     aria-sort={title === order ? 'descending' : undefined}
                   >
                     {value ? (
-                      <button type="button" title="Sort by this column" onClick={() => sortBy(title)}>
-                        {title}
-                      </button>
+                      <Button label={title} title="Sort by this column" onClick={() => sortBy(title)} />
                     ) : (
                       title
                     )}

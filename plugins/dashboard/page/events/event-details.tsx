@@ -1,6 +1,6 @@
 import { useMemo, useState } from 'preact/hooks'
 import type { EventPage, StoredEvent } from '../../state.js'
-import { DescriptionList, ErrorMessage, Heading } from '../components/layout.js'
+import { Button, DescriptionList, ErrorMessage, Heading } from '../components/layout.js'
 import { ScrollPanel, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { bytes, MISSING } from '../format.js'
@@ -12,16 +12,14 @@ import { quote } from './query-text.js'
 /** How much of a payload is shown initially. A browser needs seconds to lay out a megabyte of text. */
 const FIRST_BYTES = 32 * 1024
 
+interface EventDetailsProps {
+  readonly context: string
+  readonly aggregate: string | undefined
+  readonly at: string
+}
+
 /** Shows a single event. `at` is its token, or its sequence number if `aggregate` is set. */
-export function EventDetails({
-  context,
-  aggregate,
-  at
-}: {
-  context: string
-  aggregate: string | undefined
-  at: string
-}) {
+export function EventDetails({ context, aggregate, at }: EventDetailsProps) {
   const { value: page, error } = useJson<EventPage>(
     `internal/dashboard/events?${queryText({ context, aggregate, from: at, count: 1 })}`
   )
@@ -40,20 +38,16 @@ export function EventDetails({
         >
           Show in list
         </a>
-        <button
-          type="button"
+        <Button
+          label="Previous"
           disabled={!page || position <= page.firstPosition}
           onClick={() => show(page?.previousPage ?? position - 1)}
-        >
-          Previous
-        </button>
-        <button
-          type="button"
+        />
+        <Button
+          label="Next"
           disabled={!page || position >= page.lastPosition}
           onClick={() => show(page?.nextPage ?? position + 1)}
-        >
-          Next
-        </button>
+        />
       </Heading>
       <ErrorMessage
         message={
@@ -128,9 +122,7 @@ function Payload({ event }: { event: StoredEvent }) {
         </h2>
         <div class="row">
           {shown.length < payload.length && (
-            <button type="button" onClick={() => setShowsAll(true)}>
-              Show {bytes(payload.length)}
-            </button>
+            <Button label={`Show ${bytes(payload.length)}`} onClick={() => setShowsAll(true)} />
           )}
           {FORMATS.map(name => (
             <button

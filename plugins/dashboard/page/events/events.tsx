@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { EventPage, State, StoredEvent } from '../../state.js'
-import { submittedValues } from '../components/form.js'
-import { ErrorMessage, Heading, TypeName } from '../components/layout.js'
+import { Field, submittedValues } from '../components/form.js'
+import { Button, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { isUtc, Time, wallClock } from '../components/time.js'
 import { bytes, MISSING, shorten } from '../format.js'
@@ -35,22 +35,16 @@ function Filters({ state }: { state: State }) {
   return (
     <form class="row panel padded filters" onSubmit={browse}>
       <ContextSelect state={state} />
-      <label>
-        Aggregate
-        <input name="aggregate" defaultValue={aggregate} />
-      </label>
-      <label>
-        Type contains
-        <input name="type" />
-      </label>
-      <label>
-        Since ({isUtc() ? 'UTC' : 'local time'})
-        <input name="time" type="datetime-local" step="1" defaultValue={wallClock(Number(since))} />
-      </label>
-      <label>
-        From token
-        <input name="token" type="number" min="0" defaultValue={token} />
-      </label>
+      <Field label="Aggregate" name="aggregate" defaultValue={aggregate} />
+      <Field label="Type contains" name="type" />
+      <Field
+        label={`Since (${isUtc() ? 'UTC' : 'local time'})`}
+        name="time"
+        type="datetime-local"
+        step="1"
+        defaultValue={wallClock(Number(since))}
+      />
+      <Field label="From token" name="token" type="number" min="0" defaultValue={token} />
       <button type="submit" class="primary">
         Show
       </button>
@@ -110,22 +104,14 @@ function EventList({ context }: { context: string }) {
         { title: 'Size', kind: 'numeric', cell: row => bytes(row.payloadBytes) }
       ]}
     >
-      <button type="button" disabled={first <= firstPosition} onClick={() => showFrom(firstPosition)}>
-        Oldest
-      </button>
-      <button
-        type="button"
+      <Button label="Oldest" disabled={first <= firstPosition} onClick={() => showFrom(firstPosition)} />
+      <Button
+        label="Previous"
         disabled={first <= firstPosition}
         onClick={() => showFrom(Math.max(firstPosition, previousPage))}
-      >
-        Previous
-      </button>
-      <button type="button" disabled={nextPage > lastPosition} onClick={() => showFrom(nextPage)}>
-        Next
-      </button>
-      <button type="button" onClick={showNewest}>
-        Newest
-      </button>
+      />
+      <Button label="Next" disabled={nextPage > lastPosition} onClick={() => showFrom(nextPage)} />
+      <Button label="Newest" onClick={showNewest} />
     </Table>
   )
 }

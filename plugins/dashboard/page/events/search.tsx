@@ -1,7 +1,7 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { State } from '../../state.js'
 import { submittedValues } from '../components/form.js'
-import { DescriptionList, ErrorMessage, Heading, TypeName } from '../components/layout.js'
+import { Button, DescriptionList, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { type Column, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { count, MISSING, shorten } from '../format.js'
@@ -110,9 +110,7 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
             : columns.map(name => columnOf(name, undefined))
         }
       >
-        <button type="button" disabled={phase === 'ended'} onClick={() => setStopped(true)}>
-          Stop
-        </button>
+        <Button label="Stop" disabled={phase === 'ended'} onClick={() => setStopped(true)} />
       </Table>
     </>
   )

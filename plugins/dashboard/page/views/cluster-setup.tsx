@@ -1,6 +1,6 @@
 import type { JoinClusterBody } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
-import { Form, type FormValues } from '../components/form.js'
+import { Field, Form, type FormValues } from '../components/form.js'
 import { change, url } from '../server.js'
 import { DcbField } from './context-forms.js'
 
@@ -33,10 +33,7 @@ export function ClusterSetup({ state: { node, notJoined, mayAdminister } }: { st
             <p class="muted">Do this on the first node only. A single node is enough to get started.</p>
             {mayAdminister && (
               <Form submit="Initialise" run={initialise}>
-                <label>
-                  First context
-                  <input name="context" defaultValue="default" required />
-                </label>
+                <Field label="First context" name="context" defaultValue="default" required />
                 <DcbField />
               </Form>
             )}
@@ -48,14 +45,16 @@ export function ClusterSetup({ state: { node, notJoined, mayAdminister } }: { st
             {mayAdminister && (
               <Form submit="Join" run={join}>
                 <div class="row">
-                  <label>
-                    Host of a node in the cluster
-                    <input name="host" required />
-                  </label>
-                  <label>
-                    Internal port of that node
-                    <input name="port" type="number" min="1" max="65535" defaultValue="8224" required />
-                  </label>
+                  <Field label="Host of a node in the cluster" name="host" required />
+                  <Field
+                    label="Internal port of that node"
+                    name="port"
+                    type="number"
+                    min="1"
+                    max="65535"
+                    defaultValue="8224"
+                    required
+                  />
                 </div>
               </Form>
             )}

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import type { CreateContextBody, CreateGroupBody } from '../../../../src/api/index.js'
 import type { ContextState, Group, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
-import { type FormValues, Select } from '../components/form.js'
+import { Field, type FormValues, Select } from '../components/form.js'
 import { names, pairs, roleName } from '../format.js'
 import { navigate } from '../route.js'
 import { change, url } from '../server.js'
@@ -26,7 +26,7 @@ export function CreateContext({ state }: { state: State }) {
     })
   return (
     <DialogButton label="New context" title="New context" submit="Create" run={run}>
-      <NameField />
+      <Field label="Name" name="name" required autocomplete="off" />
       <DcbField />
       <GroupFields state={state} />
       <PropertyField properties={{}} />
@@ -39,7 +39,7 @@ export function CreateGroup({ state }: { state: State }) {
     change<CreateGroupBody>('POST', 'v1/replicationgroups', { name: values.name!, roles: rolesOf(values) })
   return (
     <DialogButton label="New group" title="New replication group" submit="Create" run={run}>
-      <NameField />
+      <Field label="Name" name="name" required autocomplete="off" />
       <RoleFields state={state} />
     </DialogButton>
   )
@@ -106,14 +106,6 @@ function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' 
   )
 }
 
-function NameField() {
-  return (
-    <label>
-      Name
-      <input name="name" required autocomplete="off" />
-    </label>
-  )
-}
 
 function GroupFields({ state }: { state: State }) {
   const [group, setGroup] = useState('')

@@ -27,13 +27,12 @@ export function Queries({ state }: { state: State }) {
   )
 }
 
-export function HandlerTable({
-  kind,
-  handlers
-}: {
-  kind: Handler['kind']
-  handlers: readonly Handler[] | undefined
-}) {
+interface HandlerTableProps {
+  readonly kind: Handler['kind']
+  readonly handlers: readonly Handler[] | undefined
+}
+
+export function HandlerTable({ kind, handlers }: HandlerTableProps) {
   const title = kind === 'command' ? 'Command' : 'Query'
   return (
     <Table

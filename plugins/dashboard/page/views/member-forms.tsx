@@ -26,15 +26,13 @@ export function AddMember({ group, state }: { group: Group; state: State }) {
   )
 }
 
-export function MemberActions({
-  group,
-  member: { node, role },
-  couldLead
-}: {
-  group: Group
-  member: Member
-  couldLead: boolean
-}) {
+interface MemberProps {
+  readonly group: Group
+  readonly member: Member
+}
+
+export function MemberActions({ group, member, couldLead }: MemberProps & { couldLead: boolean }) {
+  const { node } = member
   const lead = () => change('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
   const remove = (values: FormValues) =>
     change('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQuery(values))
@@ -51,7 +49,7 @@ export function MemberActions({
           <Scope group={group} />
         </DialogButton>
       )}
-      <ChangeRole label="Change role" group={group} member={{ node, role }} />
+      <ChangeRole label="Change role" group={group} member={member} />
       <DialogButton
         label="Remove"
         title={`Remove ${node} from ${group.name}`}
@@ -68,15 +66,7 @@ export function MemberActions({
 }
 
 /** A button that changes a member's role. The form preselects the role in `member`. */
-export function ChangeRole({
-  label,
-  group,
-  member: { node, role }
-}: {
-  label: string
-  group: Group
-  member: Member
-}) {
+export function ChangeRole({ label, group, member: { node, role } }: MemberProps & { label: string }) {
   return (
     <DialogButton
       label={label}

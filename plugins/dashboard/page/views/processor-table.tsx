@@ -43,14 +43,8 @@ export function processorLink({ name, context, tokenStoreIdentifier }: Processor
   return <a href={link('processors', { name, context, store: tokenStoreIdentifier })}>{name}</a>
 }
 
-export function processorStatus({
-  isInError,
-  isStreaming,
-  canPause,
-  canPlay,
-  warnings,
-  segments
-}: Processor) {
+export function processorStatus(processor: Processor) {
+  const { isInError, isStreaming, canPause, canPlay, warnings, segments } = processor
   if (isInError) return <Status is="broken">Error</Status>
   if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partially paused' : 'Paused'}</Status>
   if (warnings.length > 0) return <Status is="degraded">{count(warnings.length, 'warning')}</Status>

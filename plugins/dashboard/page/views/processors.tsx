@@ -43,7 +43,9 @@ export function Processors({ state }: { state: State }) {
 }
 
 function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySteer: boolean }) {
-  const { name, context, tokenStoreIdentifier, canPause, isKeptBalanced, warnings } = processor
+  const { name, context, tokenStoreIdentifier, isKeptBalanced, warnings } = processor
+  const { canPlay, canPause, canSplit, canMerge } = processor
+  const instruction = (path: string) => () => instruct(processor, path)
   const balance = (method: string, path: string, strategy: string) =>
     change(
       method,
@@ -57,22 +59,10 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
       >
         {maySteer && (
           <>
-            <ActionButton
-              label="Start"
-              isPossible={processor.canPlay}
-              run={() => instruct(processor, 'start')}
-            />
-            <ActionButton label="Pause" isPossible={canPause} run={() => instruct(processor, 'pause')} />
-            <ActionButton
-              label="Split"
-              isPossible={processor.canSplit}
-              run={() => instruct(processor, 'segments/split')}
-            />
-            <ActionButton
-              label="Merge"
-              isPossible={processor.canMerge}
-              run={() => instruct(processor, 'segments/merge')}
-            />
+            <ActionButton label="Start" isPossible={canPlay} run={instruction('start')} />
+            <ActionButton label="Pause" isPossible={canPause} run={instruction('pause')} />
+            <ActionButton label="Split" isPossible={canSplit} run={instruction('segments/split')} />
+            <ActionButton label="Merge" isPossible={canMerge} run={instruction('segments/merge')} />
             <ActionButton
               label="Balance"
               isPossible={canPause}

@@ -1,5 +1,6 @@
 import type { PersistentStreamSummary, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
+import { Field } from '../components/form.js'
 import { DescriptionList, Heading, NotFound, SilentNodesWarning, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { MISSING, number } from '../format.js'
@@ -90,10 +91,14 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         submit="Save"
         run={({ segments }) => change('PATCH', `${path}?${queryText({ context, segments })}`)}
       >
-        <label>
-          Number of segments
-          <input name="segments" type="number" min="1" required defaultValue={String(segmentCount)} />
-        </label>
+        <Field
+          label="Number of segments"
+          name="segments"
+          type="number"
+          min="1"
+          required
+          defaultValue={String(segmentCount)}
+        />
       </DialogButton>
       <DialogButton
         label="Reset"
@@ -103,10 +108,12 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         run={({ to }) => change('POST', `${path}/reset?${queryText({ context, to })}`)}
       >
         <p>Moving back redelivers events, marked as a replay. Moving forward skips events.</p>
-        <label>
-          Reset to tail (the first event), head, a token, or a time such as 2026-01-31T12:00:00Z
-          <input name="to" required defaultValue="tail" />
-        </label>
+        <Field
+          label="Reset to tail (the first event), head, a token, or a time such as 2026-01-31T12:00:00Z"
+          name="to"
+          required
+          defaultValue="tail"
+        />
       </DialogButton>
       <DialogButton
         label="Delete"

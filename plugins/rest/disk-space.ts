@@ -1,6 +1,7 @@
+import { type StatsFs, statfsSync, statSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
-import type { HealthCheck } from '../../src/kernel/index.js'
-import { deviceOf, mountPoint } from './mount-point.js'
+import { dirname } from 'node:path'
+import { gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
 
 export interface DiskSpaceOptions {
   /** Returns the directory of each store by its name, such as `default-event`. */
@@ -48,7 +49,42 @@ async function spaceOf(path: string): Promise<Space | Error> {
   }
 }
 
-/** Returns a health component that is always UP. */
-export function alwaysUp(name: string): HealthCheck {
-  return { name, check: () => ({ status: 'UP' }) }
+/** Reports the free and total space of each file system that holds a store. Unreadable ones are omitted; the health check reports them. */
+export function diskMeters(directories: () => Iterable<string>): MetricsSource {
+  return {
+    *measurements() {
+      for (const path of new Set([...directories()].map(mountPoint))) {
+        const space = tryStatfs(path)
+        if (space === undefined) continue
+        yield gauge('disk.free', 'Free disk space', space.bavail * space.bsize, { path }, 'bytes')
+        yield gauge('disk.total', 'Total disk space', space.blocks * space.bsize, { path }, 'bytes')
+      }
+    }
+  }
+}
+
+function tryStatfs(path: string): StatsFs | undefined {
+  try {
+    return statfsSync(path)
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns the topmost ancestor of `path` on the same file system, or `path` itself if it cannot be read. */
+export function mountPoint(path: string): string {
+  const device = deviceOf(path)
+  let highest = path
+  while (device !== undefined && dirname(highest) !== highest && deviceOf(dirname(highest)) === device)
+    highest = dirname(highest)
+  return highest
+}
+
+/** Returns the device ID of the file system that holds `path`, or undefined if the path cannot be read. */
+function deviceOf(path: string): number | undefined {
+  try {
+    return statSync(path).dev
+  } catch {
+    return undefined
+  }
 }
