@@ -106,7 +106,6 @@ function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' 
   )
 }
 
-
 function GroupFields({ state }: { state: State }) {
   const [group, setGroup] = useState('')
   const groups = state.groups.map(({ name }) => name).filter(name => name !== '_admin')
