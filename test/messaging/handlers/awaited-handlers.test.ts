@@ -70,3 +70,13 @@ t.test('messages for a handler that is expected to connect', async t => {
     t.same(retried, ['1 is late'])
   })
 })
+
+t.test('at most 100,000 names are expected, and expired names make room for new ones', async t => {
+  const { awaited, clock } = awaitedWith()
+  for (let n = 0; n < 100_000; n++) awaited.expect(`name ${n}`)
+  awaited.expect('one more')
+  t.same([awaited.canHold('name 0'), awaited.canHold('one more')], [true, false])
+  clock.advance(10_001)
+  awaited.expect('one more')
+  t.same([awaited.canHold('name 0'), awaited.canHold('one more')], [false, true])
+})

@@ -222,3 +222,35 @@ t.test('a stopping node still serves a client that had already been directed to 
   await passMs(200)
   t.ok(isReady, 'messages alone do not prolong the wait')
 })
+
+t.test(
+  'the query handlers of a stopping node still serve the work in progress, and nothing else',
+  async t => {
+    const cluster = new TestCluster(['a', 'b'])
+    const a = cluster.get('a')
+    const local = new Handler(a.queries)
+    handler(a.commands, { clientId: 'busy' })
+    a.commands.dispatch('default', command({ id: 'c1' }), () => {})
+    cluster.network.settle()
+    void a.leave(5000)
+    cluster.network.settle()
+    a.queries.query('default', queryRequest({ id: 'unrelated' }), new Caller())
+    const metaData = { correlationId: { data: { $case: 'textValue' as const, value: 'c1' } } }
+    a.queries.query('default', queryRequest({ id: 'needed', metaData }), new Caller())
+    t.same(local.calls, ['query needed'])
+  }
+)
+
+t.test('a stopping node waits only briefly for a streaming query from another node', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const source = new Handler(cluster.get('a').queries)
+  cluster.network.settle()
+  cluster.get('b').queries.query('default', queryRequest({ id: 'q1', streaming: true }), new Caller())
+  cluster.network.settle()
+  source.respond('q1')
+  const left = cluster.get('a').leave(60_000)
+  cluster.network.settle()
+  cluster.clock.advance(2000)
+  t.equal(cluster.get('a').queries.inProgress, 1)
+  t.equal(await Promise.race([left.then(() => 'left'), new Promise(setImmediate)]), 'left')
+})

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
+import { defaultOptions } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
@@ -261,4 +262,35 @@ t.test('a subscription query', async t => {
     t.same(other.results, ['answer'], 'the connection between the nodes stays open')
     t.equal(subscriber.outcome, 'failed')
   })
+})
+
+t.test("a query for a remote handler times out on the caller's node, which then cancels it", async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const handler = new Handler(cluster.get('a').queries)
+  cluster.network.settle()
+  const caller = new Caller()
+  cluster.get('b').queries.query('default', queryRequest({ id: 'q1' }), caller)
+  cluster.network.settle()
+  cluster.clock.advance(defaultOptions.queries.timeoutMs + defaultOptions.queries.scanIntervalMs)
+  t.match(caller.responses, [{ errorCode: 'AXONIQ-5006', errorMessage: { message: /timed out after/ } }])
+  t.same(handler.calls, ['query q1'], "the handler's node waits for the cancellation")
+  cluster.network.settle()
+  t.same(handler.calls, ['query q1', 'cancel q1'])
+  t.equal(cluster.get('a').queries.inProgress, 0)
+})
+
+t.test('a reconnecting handler may respond to a remote query on its new stream', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const old = new Handler(cluster.get('a').queries)
+  cluster.network.settle()
+  const caller = new Caller()
+  cluster.get('b').queries.query('default', queryRequest({ id: 'q1' }), caller)
+  cluster.network.settle()
+  t.same(old.calls, ['query q1'])
+  new Handler(cluster.get('a').queries, { clientId: 'unrelated' }).respond('q1', 'ignored')
+  const reconnected = new Handler(cluster.get('a').queries)
+  reconnected.respond('q1')
+  reconnected.complete('q1')
+  cluster.network.settle()
+  t.same([caller.results, caller.outcome], [['answer'], 'ended'])
 })

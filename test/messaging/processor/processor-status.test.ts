@@ -120,3 +120,12 @@ t.test('the status lists segments, clients and warnings for operators', async t 
     }
   )
 })
+
+t.test('a node that did not respond is listed in the warnings', async t => {
+  const { messaging } = messagingWith()
+  connectProcessor(messaging, 'a', { segmentStatus: [processorSegment(0, 1)] })
+  const [status] = await messaging.processors.list()
+  t.same(processorOverview({ ...status!, silentNodes: ['node-2'] }).warnings, [
+    'node-2 did not respond, so its clients are not listed'
+  ])
+})
