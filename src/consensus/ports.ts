@@ -97,8 +97,8 @@ export interface StateMachine {
   prepare(data: Buffer): Promise<void> | undefined
   /** Applies a committed entry and returns the result for the proposer. Throwing stops the group on this node. */
   apply(entry: CommittedEntry): unknown
-  /** Called after each round of applied entries. The next round waits for the returned promise. */
-  endRound(): Promise<void> | undefined
+  /** Called after each batch of applied entries. The next batch waits for the returned promise. */
+  endBatch(): Promise<void> | undefined
   /** Called whenever the leader changes, with whether this node is now the leader. */
   leaderChanged?(isLeader: boolean): void
   /** Whether this node is rejecting proposals because its disk is nearly full. If so, leadership should move to another member. */
@@ -175,7 +175,7 @@ export interface Transport {
   /** Registers the receiver for all incoming traffic. Called once, before anything is sent. */
   receive(receiver: TransportReceiver): void
   /**
-   * Sends the messages from one round of the driver's loop to a node. If the send queue is full, messages are dropped and the node is
+   * Sends the messages from one iteration of the driver's loop to a node. If the send queue is full, messages are dropped and the node is
    * reported as unreachable.
    */
   send(node: string, messages: readonly GroupMessage[]): void

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { EventTracker } from '../../src/eventstore/core/read/event-tracker.js'
-import { RoundQueue, TailNotifier } from '../../src/eventstore/core/read/tail-notifier.js'
+import { SendScheduler, TailNotifier } from '../../src/eventstore/core/read/tail-notifier.js'
 import { ManualClock, systemClock } from '../../src/kernel/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'
@@ -216,13 +216,13 @@ t.test('closing the context completes the stream with OK', async t => {
 })
 
 t.test('streams send large events one at a time, yielding to the event loop in between', async t => {
-  const rounds = new RoundQueue(systemClock)
+  const scheduler = new SendScheduler(systemClock)
   let order = ''
   const plan = (name: string) =>
-    rounds.add(() => {
+    scheduler.add(() => {
       if (!order.includes(name)) plan(name)
       order += name
-      rounds.sent(1024 * 1024)
+      scheduler.sent(1024 * 1024)
     })
   for (const name of 'abc') plan(name)
   for (const expected of ['ab', 'abca', 'abcabc']) {
@@ -232,10 +232,10 @@ t.test('streams send large events one at a time, yielding to the event loop in b
 })
 
 t.test('streams share one copy of a large event, which is freed once none of them needs it', async t => {
-  const rounds = new RoundQueue(systemClock)
+  const scheduler = new SendScheduler(systemClock)
   const large = event('x'.repeat(300_000))
   const send = (token: number) =>
-    new Promise<Buffer>(resolve => rounds.add(() => resolve(rounds.encodeMessage(token, large))))
+    new Promise<Buffer>(resolve => scheduler.add(() => resolve(scheduler.encodeMessage(token, large))))
   const messages = await Promise.all([7, 7, 8].map(send))
   t.same(
     messages.map(message => decodeMessage(EventWithToken, message).token),

@@ -49,6 +49,6 @@ async function applyAfter(
   await member.machine.prepare(entry.data)
   await task()
   member.machine.apply(entry)
-  await member.machine.endRound()
+  await member.machine.endBatch()
   member.sequencer.position = { index: entry.index, term: entry.term }
 }

@@ -70,7 +70,7 @@ t.test('entries that the state already includes are not applied again', async t 
     await joined.machine.prepare(entry.data)
     t.equal(joined.machine.apply(entry), undefined)
   }
-  await joined.machine.endRound()
+  await joined.machine.endBatch()
   t.same(await contentOf(joined, AGGREGATES), before)
   await leader.close()
   await joined.close()

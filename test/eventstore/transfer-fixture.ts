@@ -104,7 +104,7 @@ class HistorySequencer implements Sequencer {
       await this.machine!.prepare(entry.data)
       result = this.machine!.apply(entry)
       this.position = { index: entry.index, term: entry.term, membership: MEMBERSHIP }
-      await this.machine!.endRound()
+      await this.machine!.endBatch()
     }
     return result
   }

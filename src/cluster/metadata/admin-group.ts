@@ -283,7 +283,7 @@ export class AdminGroup {
       },
       prepare: () => undefined,
       apply: entry => this.#apply(entry),
-      endRound: () => undefined,
+      endBatch: () => undefined,
       stateDigest: () => metadataDigest(this.#metadata.snapshot())
     }
   }

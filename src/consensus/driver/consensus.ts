@@ -42,7 +42,7 @@ const NOT_RUNNING = 'it is not running on this node'
 
 /**
  * Runs all replication groups of a process (Multi-Raft). The groups share one loop, group commit to the log, and one transport call per
- * peer and round.
+ * peer and loop iteration.
  */
 export class Consensus {
   readonly metrics: ConsensusMetrics

@@ -179,12 +179,12 @@ export class ContextState implements StateCore {
     for (const state of this.#opened) state.startWork?.(services)
   }
 
-  endRound(): Promise<void> | undefined {
+  endBatch(): Promise<void> | undefined {
     if (!this.#hasApplied) return undefined
     this.#hasApplied = false
     this.index.trim()
     this.options.tail.notify()
-    return this.#flush.endRound()
+    return this.#flush.endBatch()
   }
 
   /** Returns the checkpoint payload for the current state. */

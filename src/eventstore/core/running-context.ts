@@ -131,8 +131,8 @@ export class RunningContext implements StateMachine {
     return this.state.stateDigest()
   }
 
-  endRound(): Promise<void> | undefined {
-    return this.state.endRound()
+  endBatch(): Promise<void> | undefined {
+    return this.state.endBatch()
   }
 
   leaderChanged(isLeader: boolean): void {

@@ -86,7 +86,7 @@ function countingMachine(group: number): StateMachine {
       applied = index
       return ++count
     },
-    endRound: () => {
+    endBatch: () => {
       if (count % 10_000 < 100 && applied > 10_000) consensus.checkpointed(group, consensus.applied(group))
       return undefined
     }

@@ -29,7 +29,7 @@ export class Recorder implements StateMachine {
     return `result of ${text}`
   }
 
-  endRound(): Promise<void> | undefined {
+  endBatch(): Promise<void> | undefined {
     this.rounds++
     return this.slowRound
   }

@@ -82,7 +82,7 @@ function forwarding(machine: StateMachine, { apply }: Pick<StateMachine, 'apply'
     useFeatureVersion: version => machine.useFeatureVersion?.(version),
     prepare: data => machine.prepare(data),
     apply,
-    endRound: () => machine.endRound(),
+    endBatch: () => machine.endBatch(),
     ...(transfer === undefined ? {} : { transfer })
   }
 }

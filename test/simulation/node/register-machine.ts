@@ -58,7 +58,7 @@ export class RegisterMachine implements StateMachine {
     return token
   }
 
-  endRound(): Promise<void> | undefined {
+  endBatch(): Promise<void> | undefined {
     const { world } = this.options.process
     this.#checkpointIfDue()
     return world.config.faults.slowDisk && world.diskRandom.chance(0.1) ? this.pause() : undefined

@@ -29,7 +29,7 @@ export function watched(
       process.world.guard(() => sawApply(process, group, { entry, result, featureVersion }))
       return result
     },
-    endRound: () => machine.endRound(),
+    endBatch: () => machine.endBatch(),
     stateDigest: () => machine.stateDigest!(),
     ...(transfer === undefined ? {} : { transfer: watchedTransfer(transfer, process, group) })
   }

@@ -69,7 +69,7 @@ export class AppliedState implements ApplyingGroup {
     reads.applied(index)
   }
 
-  roundApplied(responses: readonly Message[]): void {
+  batchApplied(responses: readonly Message[]): void {
     const { replica, inbox, view, peers } = this.needs
     const { index } = replica.applied
     inbox.deliver(responses)

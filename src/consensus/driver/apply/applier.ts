@@ -12,14 +12,14 @@ export interface ApplyingGroup {
   passConfiguration(entry: Entry): void
   /** Called after each entry is applied, with the state machine's result. */
   entryApplied(entry: Entry, result: unknown): void
-  /** Called after each round is applied, with the responses to deliver to the core. */
-  roundApplied(responses: readonly Message[]): void
+  /** Called after each batch is applied, with the responses to deliver to the core. */
+  batchApplied(responses: readonly Message[]): void
   applyFailed(entry: Entry | undefined, error: unknown): void
 }
 
 export interface ApplierNeeds {
   readonly state: ApplyingGroup
-  readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endRound' | 'needsDurableCommit'>
+  readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endBatch' | 'needsDurableCommit'>
   /** Returns undefined if the durable commit index covers `index`. Otherwise returns a promise, after which the caller should retry. */
   readonly persistCommit: (index: Index) => Promise<void> | undefined
   readonly loop: Pick<Loop, 'wakeApply'>
@@ -45,8 +45,8 @@ export class Applier implements ApplyTask {
     return this.#queue.length === 0
   }
 
-  add(round: Message): void {
-    this.#queue.push(round)
+  add(batch: Message): void {
+    this.#queue.push(batch)
     this.needs.loop.wakeApply(this)
   }
 
@@ -75,9 +75,9 @@ export class Applier implements ApplyTask {
     let steps = 0
     while (!this.#isWaiting && !this.#isHeld && this.#queue.length > 0) {
       if (++steps % CHECK_EVERY === 0 && this.needs.now() >= untilMs) return true
-      const round = this.#queue[0]!
-      const entry = round.entries[this.#position]
-      if (entry === undefined) this.#endRound(round)
+      const batch = this.#queue[0]!
+      const entry = batch.entries[this.#position]
+      if (entry === undefined) this.#endBatch(batch)
       else this.#applyNext(entry)
     }
     return false
@@ -130,20 +130,20 @@ export class Applier implements ApplyTask {
     this.needs.state.entryApplied(entry, result)
   }
 
-  #endRound(round: Message): void {
+  #endBatch(batch: Message): void {
     try {
-      const ending = this.needs.machine.endRound()
-      if (ending === undefined) this.#finish(round)
-      else this.#wait(ending, undefined, () => this.#finish(round))
+      const ending = this.needs.machine.endBatch()
+      if (ending === undefined) this.#finish(batch)
+      else this.#wait(ending, undefined, () => this.#finish(batch))
     } catch (error) {
       this.needs.state.applyFailed(undefined, error)
     }
   }
 
-  #finish(round: Message): void {
+  #finish(batch: Message): void {
     this.#queue.shift()
     this.#position = 0
-    this.needs.state.roundApplied(round.responses)
+    this.needs.state.batchApplied(batch.responses)
   }
 
   #wait(promise: Promise<void>, entry: Entry | undefined, then: () => void): void {

@@ -27,7 +27,7 @@ export class Appender implements WritingGroup {
   /** The bootstrap entries, which are stored with the group's first write. */
   #bootstrapEntries: readonly Entry[]
   /** Committed entries that a follower applies after its current write completes. */
-  #deferredRounds: Message[] = []
+  #deferredBatches: Message[] = []
   /** The commit index that would survive a crash. */
   #durableCommit: Index
   #onWritten: (() => void) | undefined
@@ -52,7 +52,7 @@ export class Appender implements WritingGroup {
   }
 
   get isIdle(): boolean {
-    return !this.isWriting && this.#deferredRounds.length === 0
+    return !this.isWriting && this.#deferredBatches.length === 0
   }
 
   /**
@@ -103,11 +103,11 @@ export class Appender implements WritingGroup {
   /**
    * Queues entries to apply. A follower finishes its write first, because the leader is waiting for it and few callers wait for the apply.
    */
-  applyAfterWrite(round: Message): void {
+  applyAfterWrite(batch: Message): void {
     const { replica, applier } = this.needs
-    if ((!replica.isLeader && this.isWriting) || this.#deferredRounds.length > 0)
-      this.#deferredRounds.push(round)
-    else applier.add(round)
+    if ((!replica.isLeader && this.isWriting) || this.#deferredBatches.length > 0)
+      this.#deferredBatches.push(batch)
+    else applier.add(batch)
   }
 
   stored(responses: readonly Message[], { commit }: HardState): void {
@@ -131,15 +131,15 @@ export class Appender implements WritingGroup {
   }
 
   stop(): void {
-    this.#deferredRounds = []
+    this.#deferredBatches = []
     this.#onWritten?.()
     this.needs.writer.forget(this)
   }
 
   #writeEnded(): void {
-    if (this.#deferredRounds.length === 0) return
-    const rounds = this.#deferredRounds
-    this.#deferredRounds = []
-    for (const round of rounds) this.needs.applier.add(round)
+    if (this.#deferredBatches.length === 0) return
+    const batches = this.#deferredBatches
+    this.#deferredBatches = []
+    for (const batch of batches) this.needs.applier.add(batch)
   }
 }

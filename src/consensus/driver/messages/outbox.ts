@@ -1,7 +1,7 @@
 import type { Message } from '../../core/index.js'
 import type { GroupMessage, Transport } from '../../ports.js'
 
-/** Batches the outgoing messages of one loop round into a single transport call per node. */
+/** Batches the outgoing messages of one loop iteration into a single transport call per node. */
 export class Outbox {
   sentMessages = 0
   sends = 0

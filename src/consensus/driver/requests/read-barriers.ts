@@ -7,7 +7,7 @@ interface Waiter {
   readonly sinceMs: number
 }
 
-interface Round {
+interface SentRequest {
   readonly context: number
   readonly term: Term
   readonly sentMs: number
@@ -29,7 +29,7 @@ const FIRST_CONTEXT_MAX = 2 ** 32
 export class ReadBarriers {
   rounds = 0
   #waiting: Waiter[] = []
-  #inFlight: Round | undefined
+  #inFlight: SentRequest | undefined
   #confirmed: Confirmed[] = []
   #lastContext: number | undefined
 
@@ -143,7 +143,7 @@ export class ReadBarriers {
   }
 
   /** Moves a request's reads back to the queue for the next request. A late response to the old request is ignored. */
-  #requeue({ waiters }: Round): void {
+  #requeue({ waiters }: SentRequest): void {
     this.#inFlight = undefined
     this.#waiting = [...waiters, ...this.#waiting]
   }

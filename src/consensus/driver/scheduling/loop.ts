@@ -99,7 +99,7 @@ export class Loop {
     }
   }
 
-  /** Steps each group once. A group that is woken in the meantime is stepped in the next round. */
+  /** Steps each group once. A group that is woken in the meantime is stepped in the next iteration. */
   #stepAll(untilMs: number): void {
     if (this.#dirty.size === 0) return
     const tasks = this.#dirty

@@ -35,8 +35,8 @@ export interface TrackerSource {
 }
 
 const READER_LENGTH_MAX = 200
-const EVENTS_PER_ROUND = 500
-const BYTES_PER_ROUND = 512 * 1024
+const EVENTS_PER_BATCH = 500
+const BYTES_PER_BATCH = 512 * 1024
 /**
  * Maximum number of payload types that a client can exclude from a stream. Any further types are still sent, which is safe because clients
  * ignore events that they do not handle.
@@ -46,7 +46,7 @@ const BLACKLIST_CHARACTERS_MAX = 4 * 1024 * 1024
 
 /**
  * One open event stream (EventStore.ListEvents). It sends the stored events and then each new one, with no gaps or duplicates, for as long
- * as it has permits and the transport accepts messages. It works in short rounds, so that it does not starve other streams.
+ * as it has permits and the transport accepts messages. It sends in short batches, so that it does not starve other streams.
  */
 export class EventTracker {
   #permits = 0
@@ -150,14 +150,14 @@ export class EventTracker {
     this.onClosed()
   }
 
-  /** Schedules a round, unless one is already scheduled or nothing can be sent. */
+  /** Schedules the next batch, unless one is already scheduled or nothing can be sent. */
   #schedule(): void {
     if (this.#running || this.#closed || this.#held || this.#blocked || this.#permits <= 0) return
     this.#running = true
-    this.source.tail.rounds.add(() => void this.#round())
+    this.source.tail.scheduler.add(() => void this.#sendBatch())
   }
 
-  async #round(): Promise<void> {
+  async #sendBatch(): Promise<void> {
     if (this.#closed) return
     let cursor: Pick<EventCursor, 'next' | 'close'> | undefined
     try {
@@ -167,7 +167,7 @@ export class EventTracker {
         this.#deliver(this.#unsent)
       } else if (this.source.nextToken() > this.#nextToken) {
         cursor = this.#cursor ??= this.source.cursor(this.#nextToken)
-        const next = cursor.next(Math.min(EVENTS_PER_ROUND, this.#permits), BYTES_PER_ROUND)
+        const next = cursor.next(Math.min(EVENTS_PER_BATCH, this.#permits), BYTES_PER_BATCH)
         const run = next instanceof Promise ? await next : next
         if (this.#closed) return
         this.#running = false
@@ -205,8 +205,8 @@ export class EventTracker {
       }
       this.#skipped = 0
       this.#permits--
-      this.source.tail.rounds.sent(event.length)
-      if (!this.sink.send(this.source.tail.rounds.encodeMessage(run.firstToken + i, event)))
+      this.source.tail.scheduler.sent(event.length)
+      if (!this.sink.send(this.source.tail.scheduler.encodeMessage(run.firstToken + i, event)))
         this.#blocked = true
       if (this.#closed) return
     }

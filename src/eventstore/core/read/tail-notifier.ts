@@ -3,12 +3,12 @@ import { eventWithToken } from '../../../wire/index.js'
 
 /** Wakes the event streams that are waiting for a context's next event. */
 export class TailNotifier {
-  /** The queue of streams that have events to send. */
-  readonly rounds: RoundQueue
+  /** Schedules the streams that have events to send. */
+  readonly scheduler: SendScheduler
   #waiting = new Set<() => void>()
 
   constructor(clock: Clock) {
-    this.rounds = new RoundQueue(clock)
+    this.scheduler = new SendScheduler(clock)
   }
 
   get size(): number {
@@ -36,23 +36,23 @@ const BYTES_PER_TICK = 2 * 1024 * 1024
 const SHARED_BYTES_MIN = 256 * 1024
 
 /**
- * Runs the send rounds of event streams in FIFO order, up to about 2 MiB per event loop tick. Without that limit, many streams of large
- * events would delay heartbeats. Each stream has at most one queued round.
+ * Runs the send tasks of event streams in FIFO order, up to about 2 MiB per event loop tick. Without that limit, many streams of large
+ * events would delay heartbeats. Each stream has at most one queued task.
  */
-export class RoundQueue {
-  #rounds: (() => void)[] = []
+export class SendScheduler {
+  #tasks: (() => void)[] = []
   #sentBytes = 0
-  /** The last large message, cached only while rounds are queued. */
+  /** The last large message, cached only while tasks are queued. */
   #shared: { readonly token: number; readonly message: Buffer } | undefined
 
   constructor(private readonly clock: Clock) {}
 
-  /** Queues `round` to run at the end of this event loop tick or in a later one. It must not throw. */
-  add(round: () => void): void {
-    if (this.#rounds.push(round) === 1) this.clock.defer(() => this.#run())
+  /** Queues `task` to run at the end of this event loop tick or in a later one. It must not throw. */
+  add(task: () => void): void {
+    if (this.#tasks.push(task) === 1) this.clock.defer(() => this.#run())
   }
 
-  /** Records the bytes that the current round has sent. */
+  /** Records the bytes that the current task has sent. */
   sent(bytes: number): void {
     this.#sentBytes += bytes
   }
@@ -65,12 +65,12 @@ export class RoundQueue {
   }
 
   #run(): void {
-    const due = this.#rounds.length
+    const due = this.#tasks.length
     let done = 0
     this.#sentBytes = 0
-    while (done < due && this.#sentBytes < BYTES_PER_TICK) this.#rounds[done++]!()
-    this.#rounds = this.#rounds.slice(done)
-    if (this.#rounds.length > 0) this.clock.defer(() => this.#run())
+    while (done < due && this.#sentBytes < BYTES_PER_TICK) this.#tasks[done++]!()
+    this.#tasks = this.#tasks.slice(done)
+    if (this.#tasks.length > 0) this.clock.defer(() => this.#run())
     else this.#shared = undefined
   }
 }

@@ -14,7 +14,7 @@ export function replayOnlySequencer(recoveredLog: RecoveredLog, upTo?: number): 
       for await (const entry of recoveredLog.entries(group, applied.index + 1, lastIndex)) {
         await machine.prepare(entry.data)
         machine.apply(entry)
-        await machine.endRound()
+        await machine.endBatch()
       }
     },
     applied: () => ({ index: -1, term: 0 }),

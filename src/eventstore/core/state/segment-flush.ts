@@ -37,8 +37,8 @@ export class SegmentFlush {
     return this.#flushing
   }
 
-  /** Called after each round of applied entries. If it returns a promise, the next round waits for it. */
-  endRound(): Promise<void> | undefined {
+  /** Called after each batch of applied entries. If it returns a promise, the next batch waits for it. */
+  endBatch(): Promise<void> | undefined {
     const flushing = this.#run()
     return this.segments.unwrittenBytes > this.options.unwrittenBytesMax
       ? flushing.then(() => this.#awaitDiskSpace())

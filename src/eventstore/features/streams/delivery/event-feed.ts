@@ -51,7 +51,7 @@ export class EventFeed {
   readonly wake = (): void => {
     if (this.#isRunning || this.#isStopped) return
     this.#isRunning = true
-    this.needs.store.options.tail.rounds.add(() => this.#round())
+    this.needs.store.options.tail.scheduler.add(() => this.#round())
   }
 
   stop(): void {
@@ -99,7 +99,7 @@ export class EventFeed {
   /** Queues a send for a later round. Many streams may have read the same large event, and must not all send it in one event loop tick. */
   #queueSend(send: () => void): Promise<void> {
     return new Promise((resolve, reject) =>
-      this.needs.store.options.tail.rounds.add(() => {
+      this.needs.store.options.tail.scheduler.add(() => {
         try {
           if (!this.#isStopped) send()
           resolve()
@@ -170,7 +170,7 @@ export class EventFeed {
     }
     for (const lease of receivers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
-    this.needs.store.options.tail.rounds.sent(sentBytes)
+    this.needs.store.options.tail.scheduler.sent(sentBytes)
     this.delivery.progress.watchSkipped()
   }
 }
