@@ -1,10 +1,11 @@
 import { randomInt } from 'node:crypto'
 import {
   Clock,
+  counter,
   definePlugin,
   Fatal,
+  gauge,
   Logger,
-  type Measurement,
   MetricsSource,
   type Services,
   yieldToEventLoop
@@ -88,70 +89,44 @@ function quickSync(limitMs: number, clock: Clock): Pick<JournalOptions, 'quickSy
 
 function journalMetrics(services: Services): MetricsSource {
   return {
-    *measurements(): Iterable<Measurement> {
-      const {
-        batches,
-        syncs,
-        syncsInLoop = 0,
-        writtenBytes,
-        queuedBytes,
-        liveBytes,
-        fileBytes = 0,
-        carriedBytes = 0
-      } = services.get(LogStorage).stats
-      yield {
-        name: 'myelin.journal.batches',
-        kind: 'counter',
-        description: 'Batches appended to the journal',
-        value: batches
-      }
-      yield {
-        name: 'myelin.journal.syncs',
-        kind: 'counter',
-        description: 'Journal fsyncs',
-        value: syncs
-      }
-      yield {
-        name: 'myelin.journal.syncs.in-loop',
-        kind: 'counter',
-        description: 'Journal fsyncs that ran on the event loop instead of in the thread pool',
-        value: syncsInLoop
-      }
-      yield {
-        name: 'myelin.journal.written',
-        kind: 'counter',
-        unit: 'bytes',
-        description: 'Bytes written to the journal',
-        value: writtenBytes
-      }
-      yield {
-        name: 'myelin.journal.queued',
-        kind: 'gauge',
-        unit: 'bytes',
-        description: 'Bytes waiting to be written to the journal',
-        value: queuedBytes
-      }
-      yield {
-        name: 'myelin.journal.live',
-        kind: 'gauge',
-        unit: 'bytes',
-        description: 'Bytes of journal records that are still needed',
-        value: liveBytes
-      }
-      yield {
-        name: 'myelin.journal.size',
-        kind: 'gauge',
-        unit: 'bytes',
-        description: 'Size of the journal files, excluding spare files and the reserve',
-        value: fileBytes
-      }
-      yield {
-        name: 'myelin.journal.carried',
-        kind: 'counter',
-        unit: 'bytes',
-        description: 'Bytes of live entries copied out of old journal files',
-        value: carriedBytes
-      }
+    *measurements() {
+      const { stats } = services.get(LogStorage)
+      yield counter('myelin.journal.batches', 'Batches appended to the journal', stats.batches)
+      yield counter('myelin.journal.syncs', 'Journal fsyncs', stats.syncs)
+      yield counter(
+        'myelin.journal.syncs.in-loop',
+        'Journal fsyncs that ran on the event loop instead of in the thread pool',
+        stats.syncsInLoop ?? 0
+      )
+      yield counter('myelin.journal.written', 'Bytes written to the journal', stats.writtenBytes, {}, 'bytes')
+      yield gauge(
+        'myelin.journal.queued',
+        'Bytes waiting to be written to the journal',
+        stats.queuedBytes,
+        {},
+        'bytes'
+      )
+      yield gauge(
+        'myelin.journal.live',
+        'Bytes of journal records that are still needed',
+        stats.liveBytes,
+        {},
+        'bytes'
+      )
+      yield gauge(
+        'myelin.journal.size',
+        'Size of the journal files, excluding spare files and the reserve',
+        stats.fileBytes ?? 0,
+        {},
+        'bytes'
+      )
+      yield counter(
+        'myelin.journal.carried',
+        'Bytes of live entries copied out of old journal files',
+        stats.carriedBytes ?? 0,
+        {},
+        'bytes'
+      )
     }
   }
 }

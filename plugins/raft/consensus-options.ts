@@ -30,13 +30,13 @@ function readTiming(settings: Settings): Partial<Timing> {
   const maxElectionMs = settings.number(`${PREFIX}.max-election-timeout`)
   const heartbeatMs = settings.number(`${PREFIX}.heartbeat-timeout`)
   if (maxElectionMs < minElectionMs) {
-    throwInvalid(
-      `max-election-timeout (${maxElectionMs} ms) must not be less than min-election-timeout (${minElectionMs} ms)`
+    throw new Error(
+      `${PREFIX}: max-election-timeout (${maxElectionMs} ms) must not be less than min-election-timeout (${minElectionMs} ms)`
     )
   }
   if (heartbeatMs >= minElectionMs) {
-    throwInvalid(
-      `heartbeat-timeout (${heartbeatMs} ms) must be less than min-election-timeout (${minElectionMs} ms)`
+    throw new Error(
+      `${PREFIX}: heartbeat-timeout (${heartbeatMs} ms) must be less than min-election-timeout (${minElectionMs} ms)`
     )
   }
   return {
@@ -48,8 +48,4 @@ function readTiming(settings: Settings): Partial<Timing> {
     balanceMs: settings.number('myelin.raft.leader-balance-interval'),
     initialElectionMs: settings.number(`${PREFIX}.initial-election-timeout`)
   }
-}
-
-function throwInvalid(reason: string): never {
-  throw new Error(`${PREFIX}: ${reason}`)
 }

@@ -1,4 +1,5 @@
-import type { Measurement, MetricsSource } from '../../src/kernel/index.js'
+import type { MetricsSource } from '../../src/kernel/index.js'
+import { counter, gauge } from '../../src/kernel/index.js'
 import type { EngineStore } from './engine-store.js'
 
 const DESCRIPTIONS = {
@@ -13,17 +14,16 @@ const DESCRIPTIONS = {
 
 export function stateStoreMetrics(store: EngineStore): MetricsSource {
   return {
-    *measurements(): Iterable<Measurement> {
+    *measurements() {
       for (const [name, description] of Object.entries(DESCRIPTIONS)) {
         const value = store.stats[name as keyof typeof DESCRIPTIONS]
-        yield { name: `myelin.state.${dotted(name)}`, kind: 'counter', description, value }
+        yield counter(`myelin.state.${dotted(name)}`, description, value)
       }
-      yield {
-        name: 'myelin.state.iterations.open',
-        kind: 'gauge',
-        description: 'Iterators currently open on the state store',
-        value: store.openIterators
-      }
+      yield gauge(
+        'myelin.state.iterations.open',
+        'Iterators currently open on the state store',
+        store.openIterators
+      )
     }
   }
 }

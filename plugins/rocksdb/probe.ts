@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { mkdir, rm } from 'node:fs/promises'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { isSea } from 'node:sea'
 import type { InstalledBinding } from './installed-binding.js'
 
 /** Whether a binding works on this machine. `works` and `why` are stored in `bindings.json`. */
@@ -43,7 +43,7 @@ async function leveldown() {
 }
 async function abstractLevel() {
   for (let round = 0; round < 2; round++) {
-    const db = new (library.RocksLevel || library.ClassicLevel)(location, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
+    const db = new library.ClassicLevel(location, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
     await db.open()
     const batch = db.batch()
     for (let i = 0; i < 100; i++) batch.put(key(i), key(i))
@@ -75,7 +75,8 @@ run().then(() => process.exit(0), error => { console.error((error.cause || error
  * store's `directory`, because a temporary directory may be on another disk or not writable.
  */
 export async function probe(installed: InstalledBinding, directory: string): Promise<ProbeResult> {
-  if (isSingleExecutable()) {
+  // A single executable application always runs the server, regardless of its arguments, so it cannot run the probe script.
+  if (isSea()) {
     return { works: false, why: 'it cannot be probed from a single executable application', isFinal: false }
   }
   const location = join(directory, `probe.${installed.binding.name}`)
@@ -114,13 +115,4 @@ function toProbeResult(code: number | null, signal: NodeJS.Signals | null, outpu
     return { works: false, why: `it crashed the probe with ${signal}${details}`, isFinal: true }
   if (code === LOAD_FAILED) return { works: false, why: `it failed to load${details}`, isFinal: true }
   return { works: false, why: `the probe failed${details}`, isFinal: false }
-}
-
-/** A single executable application always runs the server, regardless of its arguments, so it cannot run the probe script. */
-function isSingleExecutable(): boolean {
-  try {
-    return (createRequire(import.meta.url)('node:sea') as { isSea(): boolean }).isSea()
-  } catch {
-    return false
-  }
 }

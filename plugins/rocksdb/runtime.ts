@@ -23,10 +23,6 @@ export function currentRuntime(): Runtime {
   }
 }
 
-export function nodeMajor(runtime: Runtime): number {
-  return Number(runtime.nodeVersion.split('.')[0])
-}
-
 /** Returns a description such as `Node 24.21.0 on linux-x64 (glibc)`. */
 export function describeRuntime({ nodeVersion, platform, arch, libc }: Runtime): string {
   return `Node ${nodeVersion} on ${platform}-${arch}${libc === 'none' ? '' : ` (${libc})`}`

@@ -1,7 +1,7 @@
 import semver from 'semver'
 import type { InstalledBinding } from './installed-binding.js'
 import type { ProbeResult } from './probe.js'
-import { nodeMajor, type Runtime } from './runtime.js'
+import type { Runtime } from './runtime.js'
 
 export interface ProbeSources {
   find(installed: InstalledBinding): Promise<ProbeResult | undefined>
@@ -35,7 +35,8 @@ function knownResult(
   const isKnownBuild = binding.name === 'rocksdb' && version === '5.2.1' && isPrebuilt
   const isKnownPlatform = runtime.platform === 'linux' && runtime.arch === 'x64' && runtime.libc === 'glibc'
   if (!isKnownBuild || !isKnownPlatform) return undefined
-  if (nodeMajor(runtime) === 20) return { works: true, isFinal: true }
-  if (nodeMajor(runtime) < 22) return undefined
+  const nodeMajor = semver.major(runtime.nodeVersion)
+  if (nodeMajor === 20) return { works: true, isFinal: true }
+  if (nodeMajor < 22) return undefined
   return { works: false, why: 'its prebuilt binary aborts the process on Node 22 and later', isFinal: true }
 }

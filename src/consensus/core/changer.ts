@@ -1,5 +1,5 @@
 import { type ConfChange, type ConfChangeStep, ConfChangeType, isAutoLeave } from './conf-change.js'
-import type { GroupConfig } from './group-config.js'
+import { GroupConfig } from './group-config.js'
 import { invariant } from './invariant.js'
 import { Progress } from './progress.js'
 import { ProgressTracker } from './tracker.js'
@@ -23,7 +23,7 @@ export class Changer {
     private readonly lastIndex: Index
   ) {
     checkConfig(tracker.config, tracker.progress)
-    this.#config = tracker.config.clone()
+    this.#config = GroupConfig.from(tracker.config)
     this.#progress = new Map([...tracker.progress].map(([id, progress]) => [id, progress.clone()]))
   }
 

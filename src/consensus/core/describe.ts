@@ -42,14 +42,19 @@ export function roleName(role: Role): string {
 }
 
 export function describeNewRaft({ hex, tracker, term, log }: Raft): string {
-  const peers = tracker.voterIds().map(id => id.toString(16))
+  const peers = tracker.voterIds.map(id => id.toString(16))
   const { committed, applied, lastIndex, lastTerm } = log
   return `newRaft ${hex} [peers: [${peers.join(',')}], term: ${term}, commit: ${committed}, applied: ${applied}, lastindex: ${lastIndex}, lastterm: ${lastTerm}]`
 }
 
-export function describeVote(raft: Raft, action: string, { type, from, logTerm, index }: Message): string {
+export function describeVote(
+  raft: Raft,
+  action: 'cast' | 'rejected' | 'ignored',
+  { type, from, logTerm, index }: Message
+): string {
   const { lastTerm, lastIndex } = raft.log
-  return `${raft.hex} [logterm: ${lastTerm}, index: ${lastIndex}, vote: ${raft.vote.toString(16)}] ${action} ${messageName(type)} from ${from.toString(16)} [logterm: ${logTerm}, index: ${index}] at term ${raft.term}`
+  const preposition = action === 'cast' ? 'for' : 'from'
+  return `${raft.hex} [logterm: ${lastTerm}, index: ${lastIndex}, vote: ${raft.vote.toString(16)}] ${action} ${messageName(type)} ${preposition} ${from.toString(16)} [logterm: ${logTerm}, index: ${index}] at term ${raft.term}`
 }
 
 export function describeLease({ options, electionElapsed }: Raft): string {

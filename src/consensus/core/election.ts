@@ -36,7 +36,7 @@ export function startCampaign(raft: Raft, campaign: CampaignType): void {
   if (isPreElection) raft.becomePreCandidate()
   else raft.becomeCandidate()
   const term = isPreElection ? raft.term + 1 : raft.term
-  for (const id of raft.tracker.voterIds()) {
+  for (const id of raft.tracker.voterIds) {
     if (id === raft.id) voteForSelf(raft, isPreElection, term)
     else requestVote(raft, id, { campaign, term })
   }
@@ -81,7 +81,7 @@ export function handleVoteRequest(raft: Raft, request: Message): void {
     raft.vote === from || (raft.vote === NONE && raft.leader === NONE) || (isPreVote && term > raft.term)
   const response = new Message(isPreVote ? MessageType.preVoteResponse : MessageType.voteResponse, from)
   if (canVote && raft.log.isUpToDate(index, logTerm)) {
-    raft.trace.info(() => describeCast(raft, request))
+    raft.trace.info(() => describeVote(raft, 'cast', request))
     // A granted pre-vote carries the candidate's future term, not this node's term.
     response.term = term
     raft.send(response)
@@ -126,10 +126,4 @@ function winElection(raft: Raft): void {
   }
   raft.becomeLeader()
   broadcastAppend(raft)
-}
-
-function describeCast(raft: Raft, { type, from, logTerm, index }: Message): string {
-  const { lastTerm, lastIndex } = raft.log
-  const own = `[logterm: ${lastTerm}, index: ${lastIndex}, vote: ${raft.vote.toString(16)}]`
-  return `${raft.hex} ${own} cast ${messageName(type)} for ${from.toString(16)} [logterm: ${logTerm}, index: ${index}] at term ${raft.term}`
 }

@@ -13,14 +13,15 @@ export class GroupConfig {
     return this.outgoing.size > 0
   }
 
-  clone(): GroupConfig {
-    const copy = new GroupConfig()
-    copy.voters = new Set(this.voters)
-    copy.outgoing = new Set(this.outgoing)
-    copy.learners = new Set(this.learners)
-    copy.learnersNext = new Set(this.learnersNext)
-    copy.autoLeave = this.autoLeave
-    return copy
+  /** Creates a configuration from its stored form, or copies one. */
+  static from(source: ConfState | GroupConfig): GroupConfig {
+    const config = new GroupConfig()
+    config.voters = new Set(source.voters)
+    config.outgoing = new Set(source.outgoing)
+    config.learners = new Set(source.learners)
+    config.learnersNext = new Set(source.learnersNext)
+    config.autoLeave = source.autoLeave
+    return config
   }
 
   toConfState(): ConfState {

@@ -55,7 +55,7 @@ export function switchToConfig(raft: Raft): ConfState {
     for (const id of tracker.ids) if (id !== raft.id) maybeSendAppend(raft, id, false)
   }
   releaseConfirmedReads(raft)
-  if (raft.leadTransferee !== NONE && !tracker.voterIds().includes(raft.leadTransferee)) raft.abortTransfer()
+  if (raft.leadTransferee !== NONE && !tracker.voterIds.includes(raft.leadTransferee)) raft.abortTransfer()
   return conf
 }
 

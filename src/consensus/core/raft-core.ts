@@ -50,10 +50,6 @@ export class RaftCore {
     return this.raft.hardState
   }
 
-  get softState(): SoftState {
-    return this.raft.softState
-  }
-
   get confState(): ConfState {
     return this.raft.tracker.config.toConfState()
   }

@@ -8,12 +8,7 @@ import type { ConfState, Index, MemberId } from './types.js'
 
 /** Creates a progress tracker for a stored configuration, with every member in the probe state. */
 export function restoreConfig(conf: ConfState, lastIndex: Index, limits: ProgressLimits): ProgressTracker {
-  const config = new GroupConfig()
-  config.voters = new Set(conf.voters)
-  config.outgoing = new Set(conf.outgoing)
-  config.learners = new Set(conf.learners)
-  config.learnersNext = new Set(conf.learnersNext)
-  config.autoLeave = conf.autoLeave
+  const config = GroupConfig.from(conf)
   const progress = new Map<MemberId, Progress>()
   const add = (id: MemberId, isLearner: boolean) => {
     const fresh = new Progress(Math.max(lastIndex, 1), isLearner, limits)

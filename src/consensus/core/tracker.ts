@@ -1,4 +1,4 @@
-import { ascending, GroupConfig } from './group-config.js'
+import { ascending, type GroupConfig } from './group-config.js'
 import { Progress, type ProgressLimits } from './progress.js'
 import { jointCommittedIndex, jointVoteResult, VoteResult } from './quorum.js'
 import type { Index, MemberId } from './types.js'
@@ -7,7 +7,8 @@ import type { Index, MemberId } from './types.js'
 export class ProgressTracker {
   /** Ids of all members, in ascending order. Broadcasts follow this order. */
   readonly ids: readonly MemberId[]
-  readonly #voterIds: readonly MemberId[]
+  /** Ids of the incoming and outgoing voters, in ascending order. */
+  readonly voterIds: readonly MemberId[]
   readonly #votes = new Map<MemberId, boolean>()
 
   constructor(
@@ -16,16 +17,7 @@ export class ProgressTracker {
     readonly limits: ProgressLimits
   ) {
     this.ids = ascending(progress.keys())
-    this.#voterIds = ascending(new Set([...config.voters, ...config.outgoing]))
-  }
-
-  static empty(limits: ProgressLimits): ProgressTracker {
-    return new ProgressTracker(new GroupConfig(), new Map(), limits)
-  }
-
-  /** Returns the ids of the incoming and outgoing voters, in ascending order. */
-  voterIds(): readonly MemberId[] {
-    return this.#voterIds
+    this.voterIds = ascending(new Set([...config.voters, ...config.outgoing]))
   }
 
   get isSingleton(): boolean {

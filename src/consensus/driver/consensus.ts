@@ -8,7 +8,6 @@ import {
   NotStoredError,
   RetryReadError,
   shuttingDownError,
-  stillStartingError,
   stoppedGroupReadError
 } from './errors.js'
 import type { GroupComponents } from './group/components.js'
@@ -337,7 +336,8 @@ export class Consensus {
       return this.#notRunning(group)
     // While this node is starting or shutting down, another node may accept the proposal.
     if (this.#isClosed) return shuttingDownError(group)
-    if (target.replica.failure === undefined && !target.replica.isRunning) return stillStartingError(group)
+    if (target.replica.failure === undefined && !target.replica.isRunning)
+      return new NotStoredError(group, 'this node is still starting')
     return target.proposer.refusal() ?? this.#checkQueueLimit(bytes)
   }
 

@@ -1,5 +1,5 @@
 import { REJOIN_ADVICE, StorageFullError } from '../../storage/index.js'
-import { type ErrorCode, ServerError } from '../../wire/index.js'
+import { ServerError } from '../../wire/index.js'
 import type { Fork, LogHead } from '../ports.js'
 
 /** Returns an operator-facing explanation of why a fork stopped the replica, and what to do about it. */
@@ -45,10 +45,6 @@ export function shuttingDownError(group: number): NotStoredError {
   return new NotStoredError(group, 'this node is shutting down')
 }
 
-export function stillStartingError(group: number): NotStoredError {
-  return new NotStoredError(group, 'this node is still starting')
-}
-
 /**
  * The entry may or may not be committed, now or later (AXONIQ-10003, or AXONIQ-9100 if the disk is full). A client that retries must be
  * able to detect a duplicate.
@@ -79,8 +75,4 @@ export function stoppedGroupReadError(group: number, failure: Error, isSoleVoter
 }
 
 /** A membership change or leadership transfer was rejected or has failed. */
-export class MembershipError extends ServerError {
-  constructor(code: ErrorCode, message: string) {
-    super(code, message)
-  }
-}
+export class MembershipError extends ServerError {}

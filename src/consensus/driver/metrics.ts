@@ -11,11 +11,9 @@ export class ConsensusMetrics {
   quiescentGroups = 0
   droppedMessages = 0
   misdirectedMessages = 0
-  receivedMessages = 0
   /** Ticks skipped because the event loop was blocked. */
   missedTicks = 0
   stalls = 0
-  longestStallMs = 0
   transfersStarted = 0
   transfersFailed = 0
   snapshotsSent = 0

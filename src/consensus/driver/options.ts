@@ -3,7 +3,7 @@ import type { LogStorage } from '../../storage/index.js'
 import { RAFT_DEFAULTS, type RaftCore, type RaftDefaults } from '../core/index.js'
 import type { Transport } from '../ports.js'
 import type { TransferLimits } from '../transfer/index.js'
-import { computeTicks, TIMING_DEFAULTS, type Ticks, type Timing } from './timing.js'
+import { computeTicks, TIMING_DEFAULTS, type Timing } from './timing.js'
 
 /** Abstracts event loop scheduling, so that a simulator can control it. */
 export interface Runtime {
@@ -85,19 +85,8 @@ export interface ConsensusOptions {
   readonly events?: ConsensusEvents
 }
 
-/** The settings in `ConsensusOptions`, with defaults applied. */
-export interface DriverSettings {
-  readonly node: string
-  readonly limits: Limits
-  readonly timing: Timing
-  readonly ticks: Ticks
-  readonly raft: RaftDefaults
-  readonly minActiveBackups: number
-  readonly replicationRoundsMax: number
-  readonly stateOnJoin: boolean
-}
-
-export function resolveSettings(options: ConsensusOptions): DriverSettings {
+/** Returns the settings in `ConsensusOptions`, with defaults applied. */
+export function resolveSettings(options: ConsensusOptions) {
   const timing = { ...TIMING_DEFAULTS, ...options.timing }
   const ticks = computeTicks(timing)
   const { tickMs: _, ...raftTicks } = ticks

@@ -1,6 +1,3 @@
-import type { Clock, Logger } from '../../kernel/index.js'
-import type { LogStorage } from '../../storage/index.js'
-import type { Transport } from '../ports.js'
 import { StateTransfers } from '../transfer/index.js'
 import { EventHub } from './event-hub.js'
 import { BatchWaiters } from './log/batch-waiters.js'
@@ -10,36 +7,14 @@ import { LogWriter } from './log/log-writer.js'
 import { CommitNotices } from './messages/commit-notices.js'
 import { Outbox } from './messages/outbox.js'
 import { ConsensusMetrics } from './metrics.js'
-import { type ConsensusOptions, type DriverSettings, resolveSettings } from './options.js'
-import type { ProposalBudget } from './requests/pending-proposals.js'
+import { type ConsensusOptions, resolveSettings } from './options.js'
 import { Loop } from './scheduling/loop.js'
 import { NodeLiveness } from './scheduling/node-liveness.js'
 
 /** The resources shared by all groups of a process. Only `Consensus` and `Group` see all of them; each component gets what it needs. */
-export interface SharedResources extends DriverSettings {
-  readonly log: LogStorage
-  readonly transport: Transport | undefined
-  readonly clock: Clock
-  readonly logger: Logger
-  readonly random: () => number
-  readonly now: () => number
-  readonly loop: Loop
-  readonly writer: LogWriter
-  readonly batchWaiters: BatchWaiters
-  readonly watchdog: DiskWatchdog
-  readonly cache: LogCache
-  readonly budget: ProposalBudget
-  /** Node names by member id. See `Consensus.locateMembers`. */
-  readonly locatedNodes: Map<number, string>
-  readonly liveness: NodeLiveness
-  readonly outbox: Outbox
-  readonly commitNotices: CommitNotices
-  readonly transfers: StateTransfers
-  readonly events: EventHub
-  readonly metrics: ConsensusMetrics
-}
+export type SharedResources = Readonly<ReturnType<typeof createSharedResources>>
 
-export function createSharedResources(options: ConsensusOptions): SharedResources {
+export function createSharedResources(options: ConsensusOptions) {
   const { clock, log, logger, runtime, transport, random, onFatal } = options
   const settings = resolveSettings(options)
   const { limits, timing } = settings
@@ -47,7 +22,7 @@ export function createSharedResources(options: ConsensusOptions): SharedResource
   const now = () => clock.monotonicMs()
   const outbox = new Outbox(transport)
   const batchWaiters = new BatchWaiters()
-  const writer = new LogWriter({
+  const writer: LogWriter = new LogWriter({
     log,
     now,
     ended: () => loop.run(),
@@ -77,16 +52,13 @@ export function createSharedResources(options: ConsensusOptions): SharedResource
     batchWaiters,
     watchdog: new DiskWatchdog({ writer, timing, logger, onFatal }),
     cache: new LogCache(log, limits),
-    locatedNodes: new Map(),
+    /** Node names by member id. See `Consensus.locateMembers`. */
+    locatedNodes: new Map<number, string>(),
     liveness: new NodeLiveness(2 * settings.ticks.heartbeatTicks),
     budget: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),
-    transfers: new StateTransfers({
-      clock,
-      log: logger,
-      ...(options.transfer === undefined ? {} : { limits: options.transfer })
-    }),
+    transfers: new StateTransfers({ clock, log: logger, limits: options.transfer ?? {} }),
     events: new EventHub(options.events),
     metrics
   }

@@ -1,7 +1,7 @@
 import { type Clock, TIMED_OUT, withTimeout } from '../../kernel/index.js'
 import type { PeerStream } from '../ports.js'
-import { decodeBlob, encodeBlob } from './frames.js'
-import { asFailure, TransferFailure } from './transfer-failure.js'
+import { decodeBlob, encodeBlob, FrameKind } from './frames.js'
+import { TransferFailure, withFailureReason } from './transfer-failure.js'
 
 /** Reads and writes frames on a peer stream, with a timeout on every operation. */
 export class FrameStream {
@@ -16,15 +16,28 @@ export class FrameStream {
   }
 
   async write(frame: Buffer): Promise<void> {
-    await this.within(this.#guard(this.stream.write(frame)), this.stallMs, 'the peer accepted no data')
+    await this.within(
+      withFailureReason('broken', this.stream.write(frame)),
+      this.stallMs,
+      'the peer accepted no data'
+    )
   }
 
   async writeBlob(kind: number, bytes: Buffer): Promise<void> {
     for (const frame of encodeBlob(kind, bytes)) await this.write(frame)
   }
 
+  /** Sends the peer the reason why this node is abandoning the transfer. */
+  writeRefusal({ message }: TransferFailure): Promise<void> {
+    return this.writeBlob(FrameKind.refused, Buffer.from(message, 'utf8'))
+  }
+
   async read(withinMs = this.stallMs): Promise<Buffer> {
-    const next = await this.within(this.#guard(this.#frames.next()), withinMs, 'the peer sent nothing')
+    const next = await this.within(
+      withFailureReason('broken', this.#frames.next()),
+      withinMs,
+      'the peer sent nothing'
+    )
     if (next.done === true || next.value.length === 0)
       throw new TransferFailure('broken', 'The peer closed the stream before the state transfer was complete')
     return next.value
@@ -39,13 +52,5 @@ export class FrameStream {
     const result = await withTimeout({ clock: this.clock, timeoutMs: ms }, () => promise)
     if (result !== TIMED_OUT) return result
     throw new TransferFailure('timeout', `The state transfer timed out: ${what} for ${ms} ms`)
-  }
-
-  async #guard<T>(promise: Promise<T>): Promise<T> {
-    try {
-      return await promise
-    } catch (error) {
-      throw asFailure(error, 'broken')
-    }
   }
 }

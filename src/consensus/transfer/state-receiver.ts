@@ -15,14 +15,12 @@ export interface StateReceiverOptions {
 export class StateReceiver {
   chunks = 0
   bytes = 0
-  position: GroupPosition | undefined
 
   constructor(private readonly options: StateReceiverOptions) {}
 
   async run(): Promise<GroupPosition> {
     const { frames, accept, install } = this.options
     const position = this.#ownPosition(await this.#readBlob())
-    this.position = position
     const manifest = await this.#readBlob()
     const sink = await this.#runLocally(() => accept(position, manifest))
     let isCommitted = false
@@ -83,9 +81,7 @@ export class StateReceiver {
       return await task()
     } catch (error) {
       const failure = asFailure(error, 'failed')
-      await this.options.frames
-        .writeBlob(FrameKind.refused, Buffer.from(failure.message, 'utf8'))
-        .catch(() => {})
+      await this.options.frames.writeRefusal(failure).catch(() => {})
       throw failure
     }
   }

@@ -2,7 +2,7 @@ import type { Throttle } from '../../kernel/index.js'
 import type { StateSource } from '../ports.js'
 import type { FrameStream } from './frame-stream.js'
 import { decodeNumber, encodeChunkFrame, encodeNumber, FrameKind, unexpectedFrameError } from './frames.js'
-import { asFailure, TransferFailure } from './transfer-failure.js'
+import { asFailure, TransferFailure, withFailureReason } from './transfer-failure.js'
 
 export interface StateSenderOptions {
   readonly frames: FrameStream
@@ -60,7 +60,7 @@ export class StateSender {
     try {
       for (;;) {
         const next = await this.#raceFailure(
-          frames.within(asLocalFailure(chunks.next()), stallMs, 'this node read no data')
+          frames.within(withFailureReason('failed', chunks.next()), stallMs, 'this node read no data')
         )
         if (next.done === true) return
         await this.#raceFailure(throttle.wait(next.value.length))
@@ -116,13 +116,5 @@ export class StateSender {
 
   async #refusal(frame: Buffer): Promise<TransferFailure> {
     return new TransferFailure('refused', (await this.options.frames.readBlob(frame)).toString('utf8'))
-  }
-}
-
-async function asLocalFailure<T>(promise: Promise<T>): Promise<T> {
-  try {
-    return await promise
-  } catch (error) {
-    throw asFailure(error, 'failed')
   }
 }

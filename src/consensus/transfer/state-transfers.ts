@@ -3,7 +3,6 @@ import { RefusalLog } from '../../peers/index.js'
 import type { Index } from '../core/index.js'
 import type { GroupPosition, PeerStream, StateSink, StateSource } from '../ports.js'
 import { FrameStream } from './frame-stream.js'
-import { FrameKind } from './frames.js'
 import { StateReceiver } from './state-receiver.js'
 import { StateSender } from './state-sender.js'
 import { asFailure, type FailureReason, TransferFailure } from './transfer-failure.js'
@@ -180,10 +179,8 @@ export class StateTransfers {
 
   /** Returns the lowest index among the group's outgoing transfers, if any. The receivers still need the log above that index. */
   pinnedIndex(group: number): Index | undefined {
-    let lowest: Index | undefined
-    for (const source of this.#sources)
-      if (source.group === group) lowest = Math.min(lowest ?? source.index, source.index)
-    return lowest
+    const indexes = [...this.#sources].filter(pin => pin.group === group).map(pin => pin.index)
+    return indexes.length === 0 ? undefined : Math.min(...indexes)
   }
 
   /** Aborts all transfers, and waits for any installation in progress. */
@@ -208,8 +205,7 @@ export class StateTransfers {
   }
 
   async #notifyPeer(frames: FrameStream, failure: TransferFailure): Promise<never> {
-    if (failure.reason === 'failed')
-      await frames.writeBlob(FrameKind.refused, Buffer.from(failure.message, 'utf8')).catch(() => {})
+    if (failure.reason === 'failed') await frames.writeRefusal(failure).catch(() => {})
     throw failure
   }
 
@@ -217,7 +213,7 @@ export class StateTransfers {
     const limit = this.#limits.inMax + this.#limits.smallInMax
     if (this.#closed || this.stats.receiving > limit) {
       const failure = busy('receives', limit)
-      await frames.writeBlob(FrameKind.refused, Buffer.from(failure.message, 'utf8'))
+      await frames.writeRefusal(failure)
       throw failure
     }
     const onChunk = (bytes: number) => {

@@ -16,6 +16,15 @@ export class TransferFailure extends Error {
   }
 }
 
+/** Settles as the promise does, but rejects with a `TransferFailure`. */
+export async function withFailureReason<T>(reason: FailureReason, promise: Promise<T>): Promise<T> {
+  try {
+    return await promise
+  } catch (error) {
+    throw asFailure(error, reason)
+  }
+}
+
 /** Wraps an error in a `TransferFailure` with the given reason, unless it already is one. */
 export function asFailure(error: unknown, reason: FailureReason): TransferFailure {
   if (error instanceof TransferFailure) return error

@@ -17,18 +17,12 @@ const PINNED_FACTOR = 4
 export class FrameAssembler {
   #partial: Buffer | undefined
   #received = 0
-  #unknown = 0
 
   constructor(private readonly options: FrameAssemblerOptions) {}
 
   /** Bytes received so far of an incomplete chunked message. */
   get partialBytes(): number {
     return this.#received
-  }
-
-  /** Number of messages skipped because their type is from a newer version. */
-  get unknownMessages(): number {
-    return this.#unknown
   }
 
   /** Decodes the body of a message frame. Payloads are views into the frame, unless a view would retain too much unused memory. */
@@ -69,26 +63,18 @@ export class FrameAssembler {
     bytes.copy(this.#partial, offset)
     this.#received += bytes.length
     if (this.#received < total) return undefined
-    return this.#complete(this.#partial)
-  }
-
-  #complete(record: Buffer): GroupMessage | undefined {
+    const record = this.#partial
     this.#partial = undefined
     this.#received = 0
-    return this.#known(readRecord(new ByteReader(record)))
+    return readRecord(new ByteReader(record))
   }
 
   #records(section: ByteReader, messages: GroupMessage[]): void {
     while (section.remaining > 0) {
       if (messages.length >= FRAME_MESSAGES_MAX) section.fail(`more than ${FRAME_MESSAGES_MAX} messages`)
-      const message = this.#known(readRecord(section.slice(section.u32())))
+      const message = readRecord(section.slice(section.u32()))
       if (message !== undefined) messages.push(message)
     }
-  }
-
-  #known(message: GroupMessage | undefined): GroupMessage | undefined {
-    if (message === undefined) this.#unknown++
-    return message
   }
 }
 

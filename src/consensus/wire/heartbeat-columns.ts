@@ -88,19 +88,15 @@ function readColumn(reader: ByteReader, column: Column, rows: readonly GroupMess
       return
     case ColumnKind.constant: {
       const value = reader.varint()
-      for (const { message } of rows) setColumn(message, column, value)
+      for (const { message } of rows) message[column] = value
       return
     }
     case ColumnKind.values:
-      for (const { message } of rows) setColumn(message, column, reader.varint())
+      for (const { message } of rows) message[column] = reader.varint()
       return
     default:
       reader.fail(`unknown column kind ${kind}`)
   }
-}
-
-function setColumn(message: Message, column: Column, value: number): void {
-  message[column] = value
 }
 
 function isMemberId(id: number): boolean {

@@ -1,7 +1,8 @@
 import { Changer, ConfChangeError } from '../../../src/consensus/core/changer.js'
 import { type ConfChangeStep, Transition } from '../../../src/consensus/core/conf-change.js'
-import { ProgressTracker } from '../../../src/consensus/core/tracker.js'
-import { UNLIMITED } from '../../../src/consensus/core/types.js'
+import { restoreConfig } from '../../../src/consensus/core/restore.js'
+import type { ProgressTracker } from '../../../src/consensus/core/tracker.js'
+import { EMPTY_CONF_STATE, UNLIMITED } from '../../../src/consensus/core/types.js'
 import type { ScriptHandler } from '../script/replay.js'
 import type { Directive } from '../script/script.js'
 import { parseChangeTokens } from './change-tokens.js'
@@ -11,7 +12,7 @@ const COMMANDS = ['simple', 'enter-joint', 'leave-joint']
 
 /** Handles `simple`, `enter-joint` and `leave-joint`, which test configuration changes without a cluster. */
 export class ConfChangeHandler implements ScriptHandler {
-  #tracker = ProgressTracker.empty({ inflightMessagesMax: 10, inflightBytesMax: UNLIMITED })
+  #tracker = restoreConfig(EMPTY_CONF_STATE, 0, { inflightMessagesMax: 10, inflightBytesMax: UNLIMITED })
   #lastIndex = 0
 
   handle(directive: Directive): string {

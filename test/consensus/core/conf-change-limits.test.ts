@@ -1,8 +1,8 @@
 import t from 'tap'
 import { Changer, ConfChangeError } from '../../../src/consensus/core/changer.js'
 import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
-import { ProgressTracker } from '../../../src/consensus/core/tracker.js'
-import { Role } from '../../../src/consensus/core/types.js'
+import { restoreConfig } from '../../../src/consensus/core/restore.js'
+import { EMPTY_CONF_STATE, Role } from '../../../src/consensus/core/types.js'
 import { confState, createLeader, node } from './support/harness.js'
 
 const NO_CONTEXT = Buffer.alloc(0)
@@ -28,7 +28,7 @@ t.test(
 
 t.test('a configuration without voters cannot become joint', async t => {
   const limits = { inflightMessagesMax: 1, inflightBytesMax: 1 }
-  const changer = new Changer(ProgressTracker.empty(limits), 0)
+  const changer = new Changer(restoreConfig(EMPTY_CONF_STATE, 0, limits), 0)
   t.throws(() => changer.enterJoint({ transition: Transition.auto, changes: [add(1)] }), ConfChangeError)
 })
 

@@ -9,8 +9,9 @@ import {
   Transition
 } from '../../../src/consensus/core/conf-change.js'
 import { restoreConfig } from '../../../src/consensus/core/restore.js'
-import { ProgressTracker } from '../../../src/consensus/core/tracker.js'
+import type { ProgressTracker } from '../../../src/consensus/core/tracker.js'
 import type { ConfState, MemberId } from '../../../src/consensus/core/types.js'
+import { EMPTY_CONF_STATE } from '../../../src/consensus/core/types.js'
 import { describeProgress } from '../../conformance/confchange/describe-progress.js'
 
 const RUNS = 1000
@@ -43,7 +44,7 @@ const remove = (memberId: MemberId) => ({ type: ConfChangeType.removeNode, membe
 
 t.test('a sequence of simple changes and a single joint change produce the same configuration', async t => {
   const property = fc.property(steps, steps, (before, changes) => {
-    const start = oneByOne(ProgressTracker.empty(LIMITS), [add(ANCHOR), ...before])
+    const start = oneByOne(restoreConfig(EMPTY_CONF_STATE, 0, LIMITS), [add(ANCHOR), ...before])
     const expected = describe(oneByOne(start, changes))
     for (const transition of [Transition.jointImplicit, Transition.jointExplicit]) {
       if (describe(jointly(start, changes, transition)) !== expected) return false
@@ -55,7 +56,7 @@ t.test('a sequence of simple changes and a single joint change produce the same 
 
 t.test('a change does not modify the original configuration', async t => {
   const property = fc.property(steps, steps, (before, changes) => {
-    const start = oneByOne(ProgressTracker.empty(LIMITS), [add(ANCHOR), ...before])
+    const start = oneByOne(restoreConfig(EMPTY_CONF_STATE, 0, LIMITS), [add(ANCHOR), ...before])
     const text = describe(start)
     jointly(start, changes, Transition.jointImplicit)
     oneByOne(start, changes)
@@ -87,7 +88,7 @@ const confState: fc.Arbitrary<ConfState> = fc
 
 /** Builds a configuration using only configuration changes. */
 function byChanges({ voters, outgoing, learners, learnersNext, autoLeave }: ConfState): ProgressTracker {
-  const empty = ProgressTracker.empty(LIMITS)
+  const empty = restoreConfig(EMPTY_CONF_STATE, 0, LIMITS)
   if (outgoing.length === 0) return oneByOne(empty, [...voters.map(add), ...learners.map(learn)])
   return changerOf(oneByOne(empty, outgoing.map(add))).enterJoint({
     transition: autoLeave ? Transition.jointImplicit : Transition.jointExplicit,

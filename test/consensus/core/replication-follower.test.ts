@@ -186,7 +186,7 @@ t.test(
         const member = node({ terms: [1] })
         if (role === 'candidate') member.becomeCandidate()
         if (role === 'leader') member.becomeLeader()
-        const before = JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()])
+        const before = JSON.stringify([member.raw.hardState, member.raw.raft.softState, member.terms()])
         const isRefusal = isLocal(type) || isResponse(type)
         if (!isRefusal) continue
         const fromUnknown = Object.assign(new Message(type), {
@@ -196,7 +196,11 @@ t.test(
         })
         const label = `${nameOf(type)} at a ${role}`
         t.equal(member.raw.step(fromUnknown), isLocal(type) ? 'localMessage' : 'unknownPeer', label)
-        t.equal(JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()]), before, label)
+        t.equal(
+          JSON.stringify([member.raw.hardState, member.raw.raft.softState, member.terms()]),
+          before,
+          label
+        )
         t.equal(member.raw.hasReady(), false, label)
       }
     }

@@ -60,7 +60,7 @@ t.test('proposals wait during a leadership transfer, and are accepted if it fail
   cluster.network.filter = (_from, _to, { message }) => message.type !== MessageType.timeoutNow
   const moved = outcome(cluster.a.consensus.transferLeadership(GROUP, 'b'))
   await cluster.settle()
-  t.equal(cluster.a.status.isTransferring, true)
+  t.not(cluster.a.consensus.raftOf(GROUP)!.raft.leadTransferee, 0)
   let result: unknown
   void cluster.propose(cluster.a, 'meanwhile').then(value => {
     result = value

@@ -90,7 +90,7 @@ t.test(
     log.releaseWrites()
     await settled()
     t.same(group.events, ['stored 1', 'stored 4,3'])
-    t.equal(subject.isIdle, true)
+    t.equal(subject.hasPending(group), false)
   }
 )
 
@@ -177,7 +177,7 @@ t.test("a forgotten group's entries do not count towards the next batch", async 
   subject.forget(gone)
   log.releaseWrites()
   await settled()
-  t.equal(subject.isIdle, true)
+  t.equal(subject.hasPending(gone), false)
   t.equal(subject.fillingBytes, 0)
 })
 

@@ -68,7 +68,6 @@ t.test('after a stall, overdue ticks alternate with socket reads, and most are s
   t.equal(deferred.length, 1)
   t.equal(metrics.missedTicks, 25)
   t.equal(metrics.stalls, 1)
-  t.equal(metrics.longestStallMs, 3000)
   deferred.shift()!()
   t.equal(ticks.length, 2)
   pass(50)

@@ -28,7 +28,7 @@ export const MEMBERSHIP = [
     ],
     [
       'a transfer to a removed node continues',
-      'raft.leadTransferee !== NONE && !tracker.voterIds().includes(raft.leadTransferee)',
+      'raft.leadTransferee !== NONE && !tracker.voterIds.includes(raft.leadTransferee)',
       'false',
       'transfer'
     ],

@@ -11,7 +11,6 @@ import type { Inbox } from '../messages/inbox.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { ReadBarriers } from '../requests/read-barriers.js'
-import type { ApplyingGroup } from './applier.js'
 
 export interface AppliedStateNeeds {
   readonly replica: Pick<
@@ -32,13 +31,14 @@ export interface AppliedStateNeeds {
 }
 
 /** Records the effects of each applied entry: advances the replica's position, membership and digests, and resolves waiting callers. */
-export class AppliedState implements ApplyingGroup {
+export class AppliedState {
   #seenIndex: Index = 0
   #movedMs = 0
   #checkedMs = 0
 
   constructor(private readonly needs: AppliedStateNeeds) {}
 
+  /** Index of the last entry that was applied or is covered by an installed state. */
   get index(): Index {
     return this.needs.replica.applied.index
   }
@@ -79,6 +79,7 @@ export class AppliedState implements ApplyingGroup {
     replica.changed()
   }
 
+  /** Applies a configuration entry. */
   configure(entry: Entry): void {
     const { replica, machine, gate, configured } = this.needs
     const change = decodeConfChange(entry.data)
@@ -91,6 +92,7 @@ export class AppliedState implements ApplyingGroup {
     configured(before, entry.index)
   }
 
+  /** Passes a configuration entry that an installed state already covers to the core, which may still need it. */
   passConfiguration(entry: Entry): void {
     this.needs.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
   }

@@ -1,24 +1,13 @@
 import { type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
 import type { ApplyTask, Loop } from '../scheduling/loop.js'
-
-/** The applier's view of its group. */
-export interface ApplyingGroup {
-  /** Index of the last entry that was applied or is covered by an installed state. */
-  readonly index: Index
-  /** Applies a configuration entry. */
-  configure(entry: Entry): void
-  /** Passes a configuration entry that an installed state already covers to the core, which may still need it. */
-  passConfiguration(entry: Entry): void
-  /** Called after each entry is applied, with the state machine's result. */
-  entryApplied(entry: Entry, result: unknown): void
-  /** Called after each batch is applied, with the responses to deliver to the core. */
-  batchApplied(responses: readonly Message[]): void
-  applyFailed(entry: Entry | undefined, error: unknown): void
-}
+import type { AppliedState } from './applied-state.js'
 
 export interface ApplierNeeds {
-  readonly state: ApplyingGroup
+  readonly state: Pick<
+    AppliedState,
+    'index' | 'configure' | 'passConfiguration' | 'entryApplied' | 'batchApplied' | 'applyFailed'
+  >
   readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endBatch' | 'needsDurableCommit'>
   /** Returns undefined if the durable commit index covers `index`. Otherwise returns a promise, after which the caller should retry. */
   readonly persistCommit: (index: Index) => Promise<void> | undefined

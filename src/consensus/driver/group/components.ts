@@ -118,7 +118,6 @@ export function createComponents(
   const notices = new Notices({ replica, sender, peers, disks })
   const forkGuard = new ForkGuard({ replica, peers, sender, logger })
   const inbox = new Inbox({ quiescence, replica, notices, forkGuard, sender, peers, limits, now })
-  const commits = shared.commitNotices.forReplica(replica)
 
   // Pending proposals and reads.
   const pending = new PendingProposals(id, shared.budget)
@@ -164,7 +163,7 @@ export function createComponents(
     reader,
     sender,
     appender,
-    commits,
+    commitNotices: shared.commitNotices,
     timing,
     ticks,
     roleChanged
@@ -210,7 +209,6 @@ export function createComponents(
     notices,
     forkGuard,
     inbox,
-    commits,
     pending,
     proposer,
     reads,

@@ -56,16 +56,8 @@ export class Group {
 
   /** Runs the periodic maintenance tasks. Called once a second. */
   runMaintenance(nowMs: number): void {
-    const {
-      replica,
-      gate,
-      stateSender,
-      notices,
-      leadership,
-      preferredLeader,
-      metadataProposer,
-      stateComparison
-    } = this.components
+    const { replica, gate, stateSender, notices, stateComparison } = this.components
+    const { leadership, preferredLeader, metadataProposer } = this.components
     if (replica.failure !== undefined) return
     gate.checkRelaxed(nowMs)
     notices.repeat(nowMs)
@@ -89,13 +81,13 @@ export class Group {
 
   /** Releases all resources, and rejects pending proposals and reads with the error. */
   close(error: GroupFailedError): void {
-    const { view, replica, stateSender, inbox, commits, pending, reads, applier, appender } = this.components
+    const { view, replica, stateSender, inbox, pending, reads, applier, appender } = this.components
     replica.failure ??= error
     inbox.clear()
     applier.stop()
     stateSender.stop()
     appender.stop()
-    commits.cancel()
+    this.shared.commitNotices.cancel(replica)
     view.close()
     pending.rejectAll(error)
     reads.rejectAll(stoppedGroupReadError(this.id, error, replica.isSoleVoter))

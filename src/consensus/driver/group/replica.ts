@@ -10,13 +10,13 @@ import {
   TraceLevel,
   type TraceSink
 } from '../../core/index.js'
-import type { Fork, GroupPosition, Membership } from '../../ports.js'
+import type { Fork, GroupPosition, LogHead, Membership } from '../../ports.js'
 import { StateDigest } from '../apply/state-digest.js'
 import { describeFork, GroupFailedError } from '../errors.js'
 import type { EventHub } from '../event-hub.js'
 import type { History } from '../history/history.js'
 import type { InitialState } from '../lifecycle/initial-state.js'
-import { isSoleVoter, memberById, type Position } from '../members/membership.js'
+import { isSoleVoter, memberById } from '../members/membership.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
 export interface ReplicaNeeds {
@@ -40,7 +40,7 @@ export interface ReplicaNeeds {
 export class Replica {
   readonly core: RaftCore
   /** The last applied entry. Only `AppliedState` updates it, keeping `membership` and `stateDigest` at the same index. */
-  applied: Position
+  applied: LogHead
   membership: Membership
   readonly stateDigest: StateDigest
   readonly history: History

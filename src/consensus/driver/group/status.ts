@@ -34,7 +34,6 @@ export interface GroupStatus {
   readonly self: MemberId
   readonly role: 'leader' | 'follower' | 'candidate' | 'preCandidate' | 'fatal' | 'removed'
   readonly term: Term
-  readonly leaderId: MemberId
   /** The leader's node name. */
   readonly leader: string | undefined
   readonly commit: Index
@@ -44,7 +43,6 @@ export interface GroupStatus {
   readonly lastTerm: Term
   /** Payload bytes written since the group was started on this node. */
   readonly writtenBytes: number
-  readonly isTransferring: boolean
   readonly pendingProposals: number
   readonly pendingReads: number
   readonly gateRequired: number
@@ -93,7 +91,6 @@ export function collectStatus(id: number, group: StatusSources): GroupStatus {
     self: replica.membership.self,
     role: roleOf(group),
     term: raft.term,
-    leaderId: raft.leader,
     leader: peers.leaderNode,
     commit: raft.log.committed,
     applied: replica.applied.index,
@@ -101,7 +98,6 @@ export function collectStatus(id: number, group: StatusSources): GroupStatus {
     last: raft.log.lastIndex,
     lastTerm: raft.log.term(raft.log.lastIndex) ?? replica.applied.term,
     writtenBytes: group.view.writtenBytes,
-    isTransferring: raft.leadTransferee !== 0,
     pendingProposals: group.pending.count,
     pendingReads: group.reads.count,
     gateRequired: group.gate.required,

@@ -1,6 +1,6 @@
 import type { RaftCore, SoftState } from '../../core/index.js'
 import type { Appender } from '../log/appender.js'
-import type { CommitNotice } from '../messages/commit-notices.js'
+import type { CommitNotices } from '../messages/commit-notices.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { Sender } from '../messages/sender.js'
 import type { Proposer } from '../requests/proposer.js'
@@ -12,7 +12,15 @@ import type { Replica } from './replica.js'
 export interface StepperNeeds {
   readonly replica: Pick<
     Replica,
-    'core' | 'failure' | 'hasLeader' | 'extendHistory' | 'guarded' | 'changed' | 'wake'
+    | 'core'
+    | 'failure'
+    | 'isLeader'
+    | 'hasLeader'
+    | 'extendHistory'
+    | 'withCore'
+    | 'guarded'
+    | 'changed'
+    | 'wake'
   >
   readonly inbox: Pick<Inbox, 'stepResponses' | 'stepMessages'>
   readonly proposer: Pick<Proposer, 'waiting' | 'offer' | 'awaitNextBatch'>
@@ -21,7 +29,7 @@ export interface StepperNeeds {
   readonly appender: Pick<Appender, 'commit' | 'store' | 'applyAfterWrite'>
   readonly timing: Timing
   readonly ticks: Ticks
-  readonly commits: Pick<CommitNotice, 'note'>
+  readonly commitNotices: Pick<CommitNotices, 'note'>
   readonly roleChanged: (now: SoftState) => void
 }
 
@@ -73,7 +81,7 @@ export class Stepper implements StepTask {
   }
 
   #handleReady(core: RaftCore): void {
-    const { replica, inbox, reader, sender, appender, commits, roleChanged } = this.needs
+    const { replica, inbox, reader, sender, appender, commitNotices, roleChanged } = this.needs
     const { commit } = appender
     while (core.hasReady()) {
       replica.extendHistory()
@@ -85,7 +93,7 @@ export class Stepper implements StepTask {
       if (ready.apply !== undefined) appender.applyAfterWrite(ready.apply)
       inbox.stepResponses()
     }
-    commits.note(commit)
+    commitNotices.note(replica, commit)
   }
 
   #tickCore(core: RaftCore): void {

@@ -39,9 +39,7 @@ export class LeaderBalancer {
     if (this.intervalMs === 0 || nowMs < this.#nextMs) return
     this.#nextMs = nowMs + this.intervalMs
     const shared = Array.from(groups, ({ components }) => components).filter(
-      ({ replica: { failure, core } }) => {
-        return failure === undefined && core.raft.tracker.voterIds().length > 1
-      }
+      ({ replica: { failure, core } }) => failure === undefined && core.raft.tracker.voterIds.length > 1
     )
     const own = shared.filter(({ replica }) => replica.isLeader)
     const offers = own.flatMap(group => findTransfers(group, this.applyLagMax))

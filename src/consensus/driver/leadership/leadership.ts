@@ -127,28 +127,16 @@ export class Leadership {
   #namedTarget(node: string): MemberId {
     const { replica, peers } = this.needs
     const member = replica.membership.members.find(candidate => candidate.node === node)
-    if (member === undefined) {
+    const group = `replication group ${replica.group}`
+    if (member === undefined) throw new MembershipError('AXONIQ-2307', `${node} is not a member of ${group}`)
+    if (!replica.core.raft.tracker.config.voters.has(member.id))
       throw new MembershipError(
         'AXONIQ-2307',
-        `${node} is not a member of replication group ${replica.group}`
+        `${node} is ${member.role} in ${group} and cannot become leader`
       )
-    }
-    const { tracker } = replica.core.raft
-    if (!tracker.config.voters.has(member.id)) {
-      throw new MembershipError(
-        'AXONIQ-2307',
-        `${node} is ${member.role} in replication group ${replica.group} and cannot become leader`
-      )
-    }
-    if (member.id === replica.membership.self) {
-      throw new MembershipError(
-        'AXONIQ-2307',
-        `${node} is already the leader of replication group ${replica.group}`
-      )
-    }
-    if (!peers.isActive(member.id)) {
-      throw new MembershipError('AXONIQ-1500', `${node} is not responding`)
-    }
+    if (member.id === replica.membership.self)
+      throw new MembershipError('AXONIQ-2307', `${node} is already the leader of ${group}`)
+    if (!peers.isActive(member.id)) throw new MembershipError('AXONIQ-1500', `${node} is not responding`)
     return member.id
   }
 

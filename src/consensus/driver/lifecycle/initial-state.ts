@@ -153,11 +153,6 @@ function checkNothingLost(
   }
 }
 
-interface LogScan {
-  readonly confEntries: readonly Entry[]
-  readonly cachedEntries: readonly Entry[]
-}
-
 /**
  * Scans the log above the applied index, collecting configuration entries and extending the history. Caches the entries if they all fit, so
  * that they are not read twice.
@@ -167,7 +162,7 @@ async function scanLog(
   applied: Index,
   history: History,
   needs: InitialStateNeeds
-): Promise<LogScan> {
+): Promise<Pick<InitialState, 'confEntries' | 'cachedEntries'>> {
   const { log, limits, cache } = needs
   const last = log.lastIndex(group)
   const confEntries: Entry[] = []

@@ -58,11 +58,10 @@ export async function forceSingleMember(
 /** Returns steps that each change one member, so that none needs joint consensus. An undefined step leaves a joint configuration. */
 function stepsToSingleMember(conf: ConfState, self: MemberId): (ConfChangeStep | undefined)[] {
   const isJoint = conf.outgoing.length > 0
-  const voters = new Set(conf.voters)
   const others = new Set([...conf.voters, ...conf.learners, ...conf.learnersNext].filter(id => id !== self))
   return [
     ...(isJoint ? [undefined] : []),
-    ...(voters.has(self) ? [] : [{ type: ConfChangeType.addVoter, memberId: self }]),
+    ...(conf.voters.includes(self) ? [] : [{ type: ConfChangeType.addVoter, memberId: self }]),
     ...[...others].map(memberId => ({ type: ConfChangeType.removeNode, memberId }))
   ]
 }

@@ -44,8 +44,6 @@ export interface LogWriterOptions {
  * containing the entries or vote that it acknowledges, even if it has no write of its own.
  */
 export class LogWriter {
-  batches = 0
-  failures = 0
   #full: Error | undefined
   #filling = new Batch()
   #writing: Batch | undefined
@@ -56,10 +54,6 @@ export class LogWriter {
 
   constructor(private readonly options: LogWriterOptions) {}
 
-  get isIdle(): boolean {
-    return this.#writing === undefined && this.#filling.writes.size === 0
-  }
-
   /** The error with which to reject new writes while the disk is full, or undefined. */
   get refusal(): Error | undefined {
     return this.#full ?? this.options.log.refusal?.()
@@ -67,10 +61,6 @@ export class LogWriter {
 
   get fillingBytes(): number {
     return this.#filling.bytes
-  }
-
-  get isWriting(): boolean {
-    return this.#writing !== undefined
   }
 
   /** How long the batch in flight has been waiting for the disk, or 0 if there is none. */
@@ -150,14 +140,12 @@ export class LogWriter {
   #stored(batch: Batch): void {
     this.#writing = undefined
     this.#full = undefined
-    this.batches++
     for (const write of batch.writes.values()) write.group.stored(write.responses, write.hardState)
     this.options.ended()
   }
 
   #failed(batch: Batch, error: unknown): void {
     this.#writing = undefined
-    this.failures++
     if (error instanceof StorageFullError || error instanceof StorageBusyError) this.#requeue(batch, error)
     else {
       for (const { group } of batch.writes.values())

@@ -172,8 +172,3 @@ export function memberById({ members }: Membership, id: MemberId): Member | unde
 export function memberName(membership: Membership, id: MemberId): string {
   return memberById(membership, id)?.node ?? `member ${id}`
 }
-
-export interface Position {
-  readonly index: Index
-  readonly term: number
-}

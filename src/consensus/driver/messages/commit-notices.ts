@@ -5,13 +5,6 @@ import type { ConsensusMetrics } from '../metrics.js'
 
 type Committer = Pick<Replica, 'core' | 'isLeader' | 'withCore'>
 
-/** One group's handle for scheduling commit notices. */
-export interface CommitNotice {
-  /** Schedules a notice if the commit index has advanced past `announced`, because peers may not know about it yet. */
-  note(announced: Index): void
-  cancel(): void
-}
-
 /**
  * Sends deferred commit notices. A leader defers announcing the commit of a single entry, because the next append carries it for free. If
  * no append follows, a separate message is sent. One timer serves all groups, so this takes at most twice the delay.
@@ -26,17 +19,18 @@ export class CommitNotices {
     private readonly metrics: ConsensusMetrics
   ) {}
 
-  forReplica(replica: Committer): CommitNotice {
-    return { note: announced => this.#note(replica, announced), cancel: () => this.#due.delete(replica) }
-  }
-
-  #note(replica: Committer, announced: Index): void {
+  /** Schedules a notice if the commit index has advanced past `announced`, because peers may not know about it yet. */
+  note(replica: Committer, announced: Index): void {
     const { raft } = replica.core
     const { committed } = raft.log
     if (!raft.options.deferCommitNotices || !replica.isLeader || committed <= announced) return
     if (raft.tracker.ids.length === 1) return
     if (!this.#due.has(replica)) this.#due.set(replica, committed)
     this.#timer ??= this.clock.after(this.delayMs, () => this.#sendAll())
+  }
+
+  cancel(replica: Committer): void {
+    this.#due.delete(replica)
   }
 
   #sendAll(): void {
@@ -47,7 +41,7 @@ export class CommitNotices {
       replica.withCore(core => {
         this.metrics.commitNotices += core.sendCommitIndex(commit)
       })
-      this.#note(replica, commit)
+      this.note(replica, commit)
     }
   }
 }

@@ -28,7 +28,6 @@ export class InboundRouter implements TransportReceiver {
   received(node: string, messages: readonly GroupMessage[]): void {
     this.liveness.recordContact(node)
     for (const { group, message } of messages) {
-      this.metrics.receivedMessages++
       const target = this.groups.get(group)?.components
       // A message with a different id is addressed to an earlier member on this node.
       if (target === undefined || message.to !== target.replica.membership.self) {

@@ -3,8 +3,6 @@ import type { GroupMessage, Transport } from '../../ports.js'
 
 /** Batches the outgoing messages of one loop iteration into a single transport call per node. */
 export class Outbox {
-  sentMessages = 0
-  sends = 0
   readonly #byNode = new Map<string, GroupMessage[]>()
 
   constructor(private readonly transport: Transport | undefined) {}
@@ -17,11 +15,7 @@ export class Outbox {
 
   flush(): void {
     if (this.#byNode.size === 0) return
-    for (const [node, messages] of this.#byNode) {
-      this.sends++
-      this.sentMessages += messages.length
-      this.transport?.send(node, messages)
-    }
+    for (const [node, messages] of this.#byNode) this.transport?.send(node, messages)
     this.#byNode.clear()
   }
 }

@@ -33,11 +33,7 @@ export class PendingProposals {
   ) {}
 
   get count(): number {
-    return this.waiting.length + this.inLog
-  }
-
-  get inLog(): number {
-    return this.#inLog.length - this.#head + this.#overwritten.length
+    return this.waiting.length + this.#inLog.length - this.#head + this.#overwritten.length
   }
 
   add(proposal: Proposal): void {
@@ -122,9 +118,7 @@ export class PendingProposals {
     this.rejectInLog(() => new OutcomeUnknownError(this.group, error.message, error))
   }
 
-  /**
-   * Rejects the proposals in the log when the group stops on this node. Other members may still commit them, so their outcome is unknown.
-   */
+  /** Rejects the proposals in the log when the group stops on this node. Other members may still commit them. */
   rejectAsUnknown(failure: Error): void {
     this.rejectInLog(() => new OutcomeUnknownError(this.group, failure.message, failure))
   }

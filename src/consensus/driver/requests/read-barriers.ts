@@ -27,7 +27,6 @@ const FIRST_CONTEXT_MAX = 2 ** 32
  * serves all reads that were waiting when it was sent.
  */
 export class ReadBarriers {
-  rounds = 0
   #waiting: Waiter[] = []
   #inFlight: SentRequest | undefined
   #confirmed: Confirmed[] = []
@@ -68,7 +67,6 @@ export class ReadBarriers {
       this.#reject(waiters, 'too many reads are awaiting confirmation')
       return
     }
-    this.rounds++
     this.#inFlight = { context, term: core.hardState.term, sentMs: nowMs, waiters }
   }
 

@@ -31,7 +31,6 @@ const GROUPS_PER_SLICE = 64
  * run that exhausts its time budget yields to the event loop, so that sockets are read in between.
  */
 export class Loop {
-  rounds = 0
   yields = 0
   #dirty = new Set<StepTask>()
   #applying = new Set<ApplyTask>()
@@ -87,7 +86,6 @@ export class Loop {
 
   #runUntil(untilMs: number): void {
     for (;;) {
-      this.rounds++
       this.#stepAll(untilMs)
       this.options.flush()
       this.#applyAll(untilMs)

@@ -40,9 +40,9 @@ export class Ticker {
   }
 
   #onTimer(): void {
-    const { clock, ticks, metrics } = this.options
+    const { clock, ticks, timing, metrics } = this.options
     const nowMs = clock.monotonicMs()
-    this.#noteStall(nowMs - this.#seenMs)
+    if (nowMs - this.#seenMs > timing.heartbeatMs) metrics.stalls++
     this.#seenMs = nowMs
     const due = Math.floor((nowMs - this.#countedMs) / ticks.tickMs)
     this.#countedMs += due * ticks.tickMs
@@ -63,12 +63,5 @@ export class Ticker {
       this.#isDeferred = false
       this.#deliverOne()
     })
-  }
-
-  #noteStall(gapMs: number): void {
-    const { timing, metrics } = this.options
-    if (gapMs <= timing.heartbeatMs) return
-    metrics.stalls++
-    metrics.longestStallMs = Math.max(metrics.longestStallMs, gapMs)
   }
 }

@@ -37,12 +37,12 @@ function describeLog({ storage }: InteractionNode): string {
 function showStates({ nodes, output }: Environment): undefined {
   for (const { id, raw } of nodes) {
     const { tracker, role, term, leader } = raw.raft
-    const voting = tracker.voterIds().includes(id) ? 'Voter' : 'Non-Voter'
+    const voting = tracker.voterIds.includes(id) ? 'Voter' : 'Non-Voter'
     output.printLine(`${id}: ${roleName(role)} (${voting}) Term:${term} Lead:${leader}`)
   }
 }
 
 /** Formats the progress of the node's peers, which only a leader tracks. */
 function describeStatus({ raw }: InteractionNode): string {
-  return raw.softState.role === Role.leader ? describeProgress(raw.raft.tracker) : ''
+  return raw.raft.softState.role === Role.leader ? describeProgress(raw.raft.tracker) : ''
 }
