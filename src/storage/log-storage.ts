@@ -8,6 +8,8 @@ export interface HardState {
   readonly commit: number
 }
 
+export const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }
+
 export interface LogEntry {
   readonly index: number
   readonly term: number

@@ -1,15 +1,14 @@
 import assert from 'node:assert'
-import type {
-  GroupAppend,
-  HardState,
-  LogCheckpoint,
-  LogEntry,
-  LogStorage,
-  LogStorageStats,
-  RecoveredGroup
+import {
+  type GroupAppend,
+  type HardState,
+  type LogCheckpoint,
+  type LogEntry,
+  type LogStorage,
+  type LogStorageStats,
+  NO_HARD_STATE,
+  type RecoveredGroup
 } from './log-storage.js'
-
-const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }
 
 class MemoryGroup {
   hardState: HardState | undefined

@@ -41,32 +41,15 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async exists(path: string): Promise<boolean> {
-    try {
-      await stat(path)
-      return true
-    } catch (error) {
-      if (isMissing(error)) return false
-      // An inaccessible path must not be reported as missing.
-      throw translate(path, 'access', error)
-    }
+    return (await unlessMissing(path, 'access', stat(path))) !== undefined
   }
 
   async isDirectory(path: string): Promise<boolean> {
-    try {
-      return (await stat(path)).isDirectory()
-    } catch (error) {
-      if (isMissing(error)) return false
-      throw translate(path, 'access', error)
-    }
+    return (await unlessMissing(path, 'access', stat(path)))?.isDirectory() ?? false
   }
 
   async list(directory: string): Promise<string[]> {
-    try {
-      return (await readdir(directory)).sort()
-    } catch (error) {
-      if (isMissing(error)) return []
-      throw translate(directory, 'list', error)
-    }
+    return (await unlessMissing(directory, 'list', readdir(directory)))?.sort() ?? []
   }
 
   async createDirectory(path: string): Promise<void> {
@@ -102,7 +85,7 @@ export class NodeFileSystem implements FileSystem {
         await handle.sync()
         return true
       } catch (error) {
-        if (!DIRECTORY_SYNC_UNSUPPORTED_CODES.has((error as NodeJS.ErrnoException).code ?? '')) throw error
+        if (!DIRECTORY_SYNC_UNSUPPORTED_CODES.has(codeOf(error))) throw error
         const { dev } = await handle.stat()
         if (!this.#withoutDirectorySync.has(dev)) this.onNoDirectorySync(path)
         this.#withoutDirectorySync.add(dev)
@@ -230,6 +213,14 @@ function skip(buffers: readonly Buffer[], bytes: number): readonly Buffer[] {
   return []
 }
 
+/** Resolves to undefined if the path does not exist. An inaccessible path must not be reported as missing, so other errors are thrown. */
+function unlessMissing<T>(path: string, action: string, result: Promise<T>): Promise<T | undefined> {
+  return result.catch((error: unknown) => {
+    if (isMissing(error)) return undefined
+    throw translate(path, action, error)
+  })
+}
+
 function isMissing(error: unknown): boolean {
   return MISSING_CODES.has(codeOf(error))
 }
@@ -248,7 +239,7 @@ async function translatingErrors<T>(path: string, action: string, operation: () 
 
 /** Returns whether a system error is ENOSPC or EDQUOT. */
 export function isDiskFull(error: unknown): boolean {
-  return DISK_FULL_CODES.has((error as NodeJS.ErrnoException).code ?? '')
+  return DISK_FULL_CODES.has(codeOf(error))
 }
 
 function translate(path: string, action: string, error: unknown): unknown {

@@ -1,3 +1,4 @@
+import type { JournalOptions } from './journal-options.js'
 import type { JournalRecord } from './record-format.js'
 
 /** The records of one append call, with the callbacks that settle its promise. */
@@ -21,18 +22,14 @@ export class PendingBatch {
   }
 }
 
-export interface AppendQueueLimits {
-  readonly queueBytesMax: number
-  readonly writeBytesMax: number
-  readonly writeEntriesMax: number
-}
+const WRITE_ENTRIES_MAX = 4096
 
 /** A FIFO queue of batches waiting for group commit. A batch counts toward the size limit until it is settled. */
 export class AppendQueue {
   #waiting: PendingBatch[] = []
   #bytes = 0
 
-  constructor(private readonly limits: AppendQueueLimits) {}
+  constructor(private readonly limits: Pick<JournalOptions, 'queueBytesMax' | 'batchBytesMax'>) {}
 
   /** Total size of the batches that are queued or being written. */
   get bytes(): number {
@@ -61,7 +58,7 @@ export class AppendQueue {
     for (const batch of this.#waiting) {
       bytes += batch.bytes
       entries += batch.entries
-      if (count > 0 && (bytes > this.limits.writeBytesMax || entries > this.limits.writeEntriesMax)) break
+      if (count > 0 && (bytes > this.limits.batchBytesMax || entries > WRITE_ENTRIES_MAX)) break
       count++
     }
     return this.#waiting.splice(0, count)

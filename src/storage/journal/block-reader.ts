@@ -55,12 +55,8 @@ export class BlockReader {
       fragments.push(fragment.bytes)
       at = fragment.end
       if (fragment.type === FragmentType.full || fragment.type === FragmentType.last) {
-        return {
-          kind: 'record',
-          position: start,
-          end: at,
-          bytes: fragments.length === 1 ? fragments[0]! : Buffer.concat(fragments)
-        }
+        const bytes = fragments.length === 1 ? fragments[0]! : Buffer.concat(fragments)
+        return { kind: 'record', position: start, end: at, bytes }
       }
       at = skipPadding(at)
     }

@@ -1,11 +1,12 @@
-import type {
-  GroupAppend,
-  HardState,
-  LogCheckpoint,
-  LogEntry,
-  LogStorage,
-  LogStorageStats,
-  RecoveredGroup
+import {
+  type GroupAppend,
+  type HardState,
+  type LogCheckpoint,
+  type LogEntry,
+  type LogStorage,
+  type LogStorageStats,
+  NO_HARD_STATE,
+  type RecoveredGroup
 } from '../log-storage.js'
 import { StorageBusyError, StorageCorruptionError, StorageFullError } from '../storage-errors.js'
 import { AppendQueue, PendingBatch } from './append-queue.js'
@@ -23,7 +24,6 @@ import { TailRing } from './tail-ring.js'
 
 export type { JournalOptions }
 
-const WRITE_ENTRIES_MAX = 4096
 const TAIL_BYTES_MAX = 16 * 1024 * 1024
 
 /**
@@ -47,8 +47,7 @@ export class Journal implements LogStorage {
   #batches = 0
 
   constructor(private readonly options: JournalOptions) {
-    const { queueBytesMax, batchBytesMax, tailBytesMax = TAIL_BYTES_MAX } = options
-    const tail = new TailRing(tailBytesMax)
+    const tail = new TailRing(options.tailBytesMax ?? TAIL_BYTES_MAX)
     const groups = this.#groups
     this.#files = new JournalFiles(options)
     this.#reader = new EntryReader(this.#files, tail)
@@ -66,11 +65,7 @@ export class Journal implements LogStorage {
           this.#retirement.isDue = true
         })
     })
-    this.#queue = new AppendQueue({
-      queueBytesMax,
-      writeBytesMax: batchBytesMax,
-      writeEntriesMax: WRITE_ENTRIES_MAX
-    })
+    this.#queue = new AppendQueue(options)
   }
 
   get identity(): number {
@@ -359,5 +354,3 @@ function describe(group: number, index: GroupIndex): RecoveredGroup {
   const { hardState = NO_HARD_STATE, firstIndex, lastIndex, corruption } = index
   return { group, hardState, firstIndex, lastIndex, ...(corruption === undefined ? {} : { corruption }) }
 }
-
-const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import type { HardState, LogEntry } from '../log-storage.js'
+import { type HardState, type LogEntry, NO_HARD_STATE } from '../log-storage.js'
 
 /**
  * The kinds of journal record. A record holds one group's share of a write: `u8 kind, u32 group, u32 previous, u32 write serial, u32 write
@@ -24,7 +24,6 @@ const ENTRY_HEADER_BYTES = 11
 const INDEX_BYTES = 6
 /** A group number that is never assigned. Needed because older versions attribute a record of an unknown kind to its group. */
 const NO_GROUP = 2 ** 32 - 1
-const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }
 const NO_ENTRIES: readonly LogEntry[] = []
 const NO_BYTES = Buffer.alloc(0)
 

@@ -1,6 +1,4 @@
 import assert from 'node:assert'
-import type { Logger } from '../../kernel/index.js'
-import type { FileSystem } from '../file-system.js'
 import type { StorageIoError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './format/block-index.js'
 import { ChecksumChain } from './format/checksums.js'
@@ -13,18 +11,15 @@ import { SegmentVersions } from './lifecycle/segment-versions.js'
 import { BlockReader } from './read/block-reader.js'
 import { EventCursor, type EventSource } from './read/event-cursor.js'
 import { IndexedReader } from './read/indexed-reader.js'
-import type { ReadCache } from './read/read-cache.js'
 import { scanSealed } from './read/segment-scan.js'
-import { newSegment, SegmentRecovery } from './recovery/segment-recovery.js'
+import { newSegment, type SegmentFilesOptions, SegmentRecovery } from './recovery/segment-recovery.js'
 import { SegmentIntegrity } from './repair/segment-integrity.js'
 import { SegmentViews } from './repair/segment-views.js'
 import type { Segment } from './segment.js'
 import { SegmentList } from './segment-list.js'
 import { summaryOf } from './segment-summary.js'
 import type {
-  ManifestEntry,
   OffloadedReader,
-  QuarantineFile,
   RecordLocation,
   SealedSegment,
   SegmentCheckpoint,
@@ -35,11 +30,7 @@ import type {
 import { EventTail } from './write/event-tail.js'
 import { SegmentWriter } from './write/segment-writer.js'
 
-export interface EventSegmentsOptions {
-  readonly fs: FileSystem
-  readonly directory: string
-  /** File name extension, including the dot. */
-  readonly suffix: string
+export interface EventSegmentsOptions extends SegmentFilesOptions {
   /**
    * Maximum segment size, at most 2 GiB. A record that would exceed it starts a new segment, and an oversized record gets a segment of its
    * own.
@@ -47,18 +38,9 @@ export interface EventSegmentsOptions {
   readonly segmentBytesMax: number
   /** Size of the in-memory tail of recent records. Unwritten records and the newest block stay in memory regardless of this limit. */
   readonly tailBytesMax: number
-  readonly cache: ReadCache
-  readonly log: Logger
-  /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
-  readonly extentBytes?: number
   /** Complete extents of the active segment, whose records `open` does not need to visit. */
   readonly extents?: readonly SegmentExtent[]
-  /** The token before which all events are deleted, according to the checkpoint. */
-  readonly deletedBefore?: number
   readonly readOffloaded?: OffloadedReader | undefined
-  /** The expected content of the sealed segments. For a file without an entry, its footer is trusted. */
-  readonly manifest?: readonly ManifestEntry[]
-  readonly quarantineFile?: QuarantineFile
   /** Called once if a write or fsync fails. The segments must then be closed and reopened from the last checkpoint. */
   readonly onStorageFailure?: (error: StorageIoError) => void
 }

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { OpenFile } from '../file-system.js'
 import { StorageCorruptionError } from '../storage-errors.js'
@@ -11,7 +10,7 @@ import { findCorruption } from './repair/corruption-scan.js'
 import { LocalRecordSource } from './repair/record-source.js'
 import { ByteWindow, walkRecords } from './repair/record-walk.js'
 import { rebuildSegment, repairOfflineFile } from './repair/segment-repair.js'
-import { parseSegmentFileName, segmentFileName } from './segment.js'
+import { parseSegmentFileName, segmentPath } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
 import { exactReader, summaryInTrailer, verifySegment } from './segment-summary.js'
 import type {
@@ -59,7 +58,11 @@ export class OfflineSegments {
     for (const token of tokens.filter(token => token < segment)) {
       const found = present.includes(token) ? await this.#withFile(token, readSummary) : undefined
       const valid = expected.filter(one => one.segment === token)
-      const file = found && { path: this.#path(token), summary: found, isStub: found.isDropped === true }
+      const file = found && {
+        path: segmentPath(this.location, token),
+        summary: found,
+        isStub: found.isDropped === true
+      }
       const summary = file && (await matchesManifest(this.location.fs, file, valid)) ? found : valid[0]
       if (summary === undefined) continue
       // A power failure may have torn a footer that no checkpoint had fsynced.
@@ -81,7 +84,8 @@ export class OfflineSegments {
       const { segment, recordsCrc } = summary
       if (!found.includes(segment)) throw this.#corruptionError(segment, 'the file is missing')
       if (summary.isDropped) await this.#verifyStub(summary)
-      else if (summary !== last) await verifySegment(this.location.fs, this.#path(segment), summary)
+      else if (summary !== last)
+        await verifySegment(this.location.fs, segmentPath(this.location, segment), summary)
       else if ((await this.scan(summary, () => {})).recordsCrc !== recordsCrc)
         throw this.#corruptionError(segment, 'the file contains different events')
     }
@@ -101,7 +105,7 @@ export class OfflineSegments {
   ): Promise<void> {
     const { fs, directory, suffix } = this.location
     for (const expected of summaries.filter(({ dataLength, isDropped }) => dataLength > 0 && !isDropped)) {
-      const path = this.#path(expected.segment)
+      const path = segmentPath(this.location, expected.segment)
       if ((await findCorruption(fs, path, expected)) === undefined) continue
       const own = LocalRecordSource.inDirectory(fs, directory, [suffix])
       await repairOfflineFile({ fs, quarantineFile }, { path, expected }, rebuilt =>
@@ -125,7 +129,7 @@ export class OfflineSegments {
 
   async #isIntact(summary: SegmentSummary): Promise<boolean> {
     try {
-      await verifySegment(this.location.fs, this.#path(summary.segment), summary)
+      await verifySegment(this.location.fs, segmentPath(this.location, summary.segment), summary)
       return true
     } catch (error) {
       if (error instanceof StorageCorruptionError) return false
@@ -149,16 +153,12 @@ export class OfflineSegments {
   }
 
   async #withFile<T>(segment: number, use: (file: OpenFile) => Promise<T>, mode: 'read' | 'write' = 'read') {
-    const file = await this.location.fs.open(this.#path(segment), mode)
+    const file = await this.location.fs.open(segmentPath(this.location, segment), mode)
     return use(file).finally(() => file.close())
   }
 
   #corruptionError(segment: number, detail: string): Error {
-    return corruptSegmentError({ path: this.#path(segment), position: 0 }, detail)
-  }
-
-  #path(segment: number): string {
-    return join(this.location.directory, segmentFileName(segment, this.location.suffix))
+    return corruptSegmentError({ path: segmentPath(this.location, segment), position: 0 }, detail)
   }
 }
 

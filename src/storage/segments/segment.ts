@@ -5,7 +5,7 @@ import { BLOCK_ENTRY_BYTES, BlockIndex } from './format/block-index.js'
 import { ChecksumChain } from './format/checksums.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './format/record-header.js'
 import { EXTENT_BYTES, type SegmentExtent } from './format/segment-extent.js'
-import type { Corruption, SegmentSummary, TransactionRecord } from './types.js'
+import type { Corruption, SegmentDirectory, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
 /**
@@ -175,6 +175,10 @@ export class Segment {
 
 export function segmentFileName(firstToken: number, suffix: string): string {
   return String(firstToken).padStart(NAME_DIGITS, '0') + suffix
+}
+
+export function segmentPath({ directory, suffix }: SegmentDirectory, firstToken: number): string {
+  return join(directory, segmentFileName(firstToken, suffix))
 }
 
 /** Returns the first token encoded in a file name, or undefined if it is not the name of a segment. */

@@ -4,6 +4,7 @@ import type { FileSystem } from '../file-system.js'
 export interface SegmentDirectory {
   readonly fs: FileSystem
   readonly directory: string
+  /** File name extension, including the dot. */
   readonly suffix: string
 }
 

@@ -92,38 +92,21 @@ export class FaultyFileSystem implements FileSystem {
   /** Returns a handle for one run of a simulated process. After a crash, the handle can no longer open or modify files. */
   attach(): FileSystem {
     const generation = this.#generation
-    const assertAlive = (path: string) => {
+    const ifAlive = async <T>(path: string, operation: () => Promise<T>) => {
       if (generation !== this.#generation) throw new CrashedError(`${path} was accessed by a crashed process`)
+      return operation()
     }
     return {
-      open: async (path, mode) => {
-        assertAlive(path)
-        return this.open(path, mode)
-      },
+      open: (path, mode) => ifAlive(path, () => this.open(path, mode)),
       exists: path => this.exists(path),
       isDirectory: path => this.isDirectory(path),
       list: path => this.list(path),
       createDirectory: async () => {},
-      rename: async (from, to) => {
-        assertAlive(from)
-        return this.rename(from, to)
-      },
-      link: async (from, to) => {
-        assertAlive(to)
-        return this.link(from, to)
-      },
-      remove: async path => {
-        assertAlive(path)
-        return this.remove(path)
-      },
-      removeIfEmpty: async directory => {
-        assertAlive(directory)
-        return this.removeIfEmpty(directory)
-      },
-      syncDirectory: async path => {
-        assertAlive(path)
-        return this.syncDirectory(path)
-      },
+      rename: (from, to) => ifAlive(from, () => this.rename(from, to)),
+      link: (from, to) => ifAlive(to, () => this.link(from, to)),
+      remove: path => ifAlive(path, () => this.remove(path)),
+      removeIfEmpty: directory => ifAlive(directory, () => this.removeIfEmpty(directory)),
+      syncDirectory: path => ifAlive(path, () => this.syncDirectory(path)),
       freeBytes: () => this.freeBytes()
     }
   }
@@ -260,6 +243,10 @@ export class FaultyFileSystem implements FileSystem {
       if (generation !== this.#generation) throw new CrashedError(`${path} was opened before the crash`)
       this.#step(operation, path)
     }
+    const read = (target: Buffer, position: number) => {
+      step('read')
+      return file.read(target, position)
+    }
     const write = (buffers: readonly Buffer[], position: number) => {
       step('write')
       const bytes = Buffer.concat(buffers)
@@ -282,14 +269,8 @@ export class FaultyFileSystem implements FileSystem {
     return {
       path,
       size: async () => file.size,
-      read: async (target, position) => {
-        step('read')
-        return file.read(target, position)
-      },
-      readNow: (target, position) => {
-        step('read')
-        return file.read(target, position)
-      },
+      read: async (target, position) => read(target, position),
+      readNow: read,
       write: async (buffers, position) => write(buffers, position),
       writeNow: write,
       sync: async () => sync(),

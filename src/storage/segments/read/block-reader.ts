@@ -48,17 +48,13 @@ export class BlockReader {
     // Bypass the cache, because the next repair or check changes which events are known to be corrupt.
     if (segment.corruption !== undefined)
       return this.limiterFor(segment).run(() =>
-        this.#loadBlock(segment, locateBlock(segment, index, block), blockEnd(segment, index, block), false)
+        this.#loadBlock(segment, locateBlock(segment, index, block), false)
       )
     const key = cacheKey(segment.cacheId, block + 1)
     const known = this.cache.get<SegmentBlock>(key)
     if (known !== undefined) return known
     const location = locateBlock(segment, index, block)
-    return this.cache.load(
-      key,
-      () => this.#loadBlock(segment, location, blockEnd(segment, index, block)),
-      this.limiterFor(segment)
-    )
+    return this.cache.load(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
   }
 
   /** Prefetches a block that a sequential reader will need soon, unless that would slow down other readers. */
@@ -66,11 +62,7 @@ export class BlockReader {
     const key = cacheKey(segment.cacheId, block + 1)
     if (segment.corruption !== undefined || !this.cache.canReadAhead || this.cache.has(key)) return
     const location = locateBlock(segment, index, block)
-    this.cache.loadAhead(
-      key,
-      () => this.#loadBlock(segment, location, blockEnd(segment, index, block)),
-      this.limiterFor(segment)
-    )
+    this.cache.loadAhead(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
   }
 
   /** Fills `target` with the bytes at `position`. Throws StorageCorruptionError if the file is too short. */
@@ -96,13 +88,8 @@ export class BlockReader {
     return true
   }
 
-  async #loadBlock(
-    segment: Segment,
-    location: BlockLocation,
-    end: number,
-    isForCache = true
-  ): Promise<SegmentBlock> {
-    const bytes = Buffer.allocUnsafeSlow(end - location.position)
+  async #loadBlock(segment: Segment, location: BlockLocation, isForCache = true): Promise<SegmentBlock> {
+    const bytes = Buffer.allocUnsafeSlow(location.end - location.position)
     await this.readFully(segment, bytes, location.position)
     const regions = segment.corruption?.regions.filter(
       ({ firstToken, nextToken }) => firstToken < location.nextToken && nextToken > location.firstToken
@@ -122,13 +109,8 @@ export class BlockReader {
     await this.readFully(segment, bytes, segment.fileLength - bytes.length)
     const trailer = decodeTrailer(bytes, segment.fileLength)
     const index = trailer === undefined ? undefined : decodeFooterIndex(bytes, trailer)
-    if (
-      trailer?.firstToken === segment.firstToken &&
-      trailer.nextToken === segment.nextToken &&
-      index !== undefined
-    ) {
-      return index
-    }
+    const isOwn = trailer?.firstToken === segment.firstToken && trailer.nextToken === segment.nextToken
+    if (isOwn && index !== undefined) return index
     throw corruptSegmentError(
       { path: segment.path, position: segment.dataLength },
       'its footer does not match its checksum'
@@ -179,14 +161,11 @@ function locateBlock(segment: Segment, index: BlockIndex, block: number): BlockL
   return {
     path: segment.path,
     position: index.position(block),
+    end: isLast ? segment.dataLength : index.position(block + 1),
     firstToken: index.firstToken(block),
     remainingFrames: index.remainingFrames(block),
     nextToken: isLast ? segment.nextToken : index.firstToken(block + 1)
   }
-}
-
-function blockEnd(segment: Segment, index: BlockIndex, block: number): number {
-  return block + 1 === index.length ? segment.dataLength : index.position(block + 1)
 }
 
 function truncatedError(segment: Segment, at: number): Error {

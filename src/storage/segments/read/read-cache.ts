@@ -24,16 +24,6 @@ interface Entry {
   ahead: boolean
 }
 
-export interface ReadCacheStats {
-  readonly bytes: number
-  readonly entries: number
-  readonly hits: number
-  readonly misses: number
-  readonly readsAhead: number
-  readonly openFiles: number
-  readonly waitingReads: number
-}
-
 /** Number of cache keys per segment. Item 0 is its block index, and item n + 1 is block n. */
 const ITEMS_PER_FILE = 2 ** 20
 
@@ -66,7 +56,7 @@ export class ReadCache {
     this.limiter = new Semaphore(options.readsMax ?? 8)
   }
 
-  get stats(): ReadCacheStats {
+  get stats() {
     return {
       bytes: this.#entries.calculatedSize,
       entries: this.#entries.size,

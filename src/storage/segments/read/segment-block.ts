@@ -14,6 +14,8 @@ export interface BlockLocation {
   readonly path: string
   readonly position: number
   readonly firstToken: number
+  /** File offset just past the block. */
+  readonly end: number
   /** Number of frames before the first record header, or 0 if the block starts with a header. */
   readonly remainingFrames: number
   /** Token after the last event of the block. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Logger } from '../../../kernel/index.js'
 import { truncateEventFile, unlinkEventFile } from '../../event-file-guard.js'
-import { type FileSystem, type OpenFile, openIfExists } from '../../file-system.js'
+import { type OpenFile, openIfExists } from '../../file-system.js'
 import { StorageCorruptionError } from '../../storage-errors.js'
 import { BlockIndex } from '../format/block-index.js'
 import { countContiguous, EXTENT_BYTES, isSameExtent, type SegmentExtent } from '../format/segment-extent.js'
@@ -10,29 +10,30 @@ import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
 import type { ReadCache } from '../read/read-cache.js'
 import { scanRecords } from '../read/record-scan.js'
 import { FOREIGN_FILE, readUnverified, wholeFileCorruption } from '../repair/corruption-scan.js'
-import { parseSegmentFileName, Segment, segmentFileName, TEMPORARY_FILES } from '../segment.js'
+import { parseSegmentFileName, Segment, segmentPath, TEMPORARY_FILES } from '../segment.js'
 import { corruptSegmentError, isMediumError, UnreadableSegmentError } from '../segment-errors.js'
 import { summaryInTrailer } from '../segment-summary.js'
 import type {
   ManifestEntry,
   QuarantineFile,
   SegmentCheckpoint,
+  SegmentDirectory,
   SegmentSummary,
   TransactionVisitor
 } from '../types.js'
 import { matchesManifest } from './segment-identity.js'
 
-export interface SegmentFilesOptions {
-  readonly fs: FileSystem
-  readonly directory: string
-  readonly suffix: string
+export interface SegmentFilesOptions extends SegmentDirectory {
   readonly cache: ReadCache
   readonly log: Logger
   /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
   readonly extentBytes?: number
   /** The token before which all events are deleted, according to the checkpoint. */
   readonly deletedBefore?: number
-  /** The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. */
+  /**
+   * The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. For a file
+   * without an entry, its footer is trusted.
+   */
   readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
 }
@@ -84,11 +85,10 @@ export class SegmentRecovery {
     })
     try {
       await this.#removeAbove(found)
-      const { fs, directory, suffix } = this.options
       for (const [i, token] of deleted.entries()) {
         const nextToken = sealed[i + 1] ?? this.#checkpoint.segment
-        const path = join(directory, segmentFileName(token, suffix))
-        await unlinkEventFile(fs, path, { kind: 'expired', nextToken, deletedBefore })
+        const path = segmentPath(this.options, token)
+        await unlinkEventFile(this.options.fs, path, { kind: 'expired', nextToken, deletedBefore })
       }
     } catch (error) {
       await active.writer?.close()
@@ -147,19 +147,10 @@ export class SegmentRecovery {
       (await matchesManifest(this.options.fs, { path: segment.path, summary, isStub }, entries))
     const expected = isAccepted ? summary : entries[0]
     if (expected === undefined) {
-      segment.adopt({
-        segment: firstToken,
-        nextToken: nextSegment,
-        dataLength: size,
-        fileLength: size,
-        recordsCrc: 0
-      })
+      const tokens = { segment: firstToken, nextToken: nextSegment }
+      segment.adopt({ ...tokens, dataLength: size, fileLength: size, recordsCrc: 0 })
       segment.footerCrc = undefined
-      segment.corruption = wholeFileCorruption(
-        { segment: firstToken, nextToken: nextSegment },
-        'proven',
-        NO_FOOTER
-      )
+      segment.corruption = wholeFileCorruption(tokens, 'proven', NO_FOOTER)
       return segment
     }
     if (expected.segment !== firstToken || expected.nextToken !== nextSegment) {
@@ -270,11 +261,11 @@ export class SegmentRecovery {
 
   /** Removes the files beyond the checkpoint, and an active file with no checkpointed records. The journal still has their records. */
   async #removeAbove(found: readonly number[]): Promise<void> {
-    const { fs, directory, suffix, log } = this.options
+    const { fs, log } = this.options
     const { segment, length } = this.#checkpoint
     for (const token of found) {
       if (token < segment || (token === segment && length > 0)) continue
-      const file = join(directory, segmentFileName(token, suffix))
+      const file = segmentPath(this.options, token)
       log.debug({ file }, 'removing an event segment beyond the checkpoint')
       await unlinkEventFile(fs, file, { kind: 'journaled', checkpoint: this.#checkpoint })
     }

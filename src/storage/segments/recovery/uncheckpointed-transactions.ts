@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import type { OpenFile } from '../../file-system.js'
 import { StorageCorruptionError } from '../../storage-errors.js'
 import { ChecksumChain } from '../format/checksums.js'
@@ -12,7 +11,8 @@ import {
 import { decodeTrailer, TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeStub } from '../format/segment-stub.js'
 import { scanRecords } from '../read/record-scan.js'
-import { parseSegmentFileName, segmentFileName } from '../segment.js'
+import { parseSegmentFileName, segmentPath } from '../segment.js'
+import { exactReader } from '../segment-summary.js'
 import type { SegmentCheckpoint, SegmentDirectory, TransactionRecord } from '../types.js'
 
 /** The transactions that event files contain beyond a checkpoint. */
@@ -113,10 +113,7 @@ class UncheckpointedSearch {
   async #readRecords(file: OpenFile, length: number): Promise<boolean> {
     const { nextToken: firstToken, length: position } = this.#end
     const { path } = file
-    const read = async (target: Buffer, at: number) => {
-      if ((await file.read(target, at)) < target.length)
-        throw new StorageCorruptionError(`${path} was truncated while it was being read`)
-    }
+    const read = exactReader(file)
     try {
       await scanRecords({ path, firstToken, position, length, read }, (record, at, bytes, headerAt) => {
         this.#chain.add(bytes, headerAt + RECORD_CHECKSUMS_AT)
@@ -156,20 +153,18 @@ class UncheckpointedSearch {
       const { logIndex, logTerm, storedAtMs } = newest
       this.#newest = { logIndex, logTerm, storedAtMs }
     }
-    return isFound ? { path: this.#path(segment), position: length, isStub: this.#isAtStub } : undefined
+    return isFound
+      ? { path: segmentPath(this.location, segment), position: length, isStub: this.#isAtStub }
+      : undefined
   }
 
   async #withFile<T>(segment: number, use: (file: OpenFile, size: number) => Promise<T>): Promise<T> {
-    const file = await this.location.fs.open(this.#path(segment), 'read')
+    const file = await this.location.fs.open(segmentPath(this.location, segment), 'read')
     try {
       return await use(file, await file.size())
     } finally {
       await file.close()
     }
-  }
-
-  #path(segment: number): string {
-    return join(this.location.directory, segmentFileName(segment, this.location.suffix))
   }
 }
 

@@ -50,9 +50,11 @@ export class SegmentIntegrity {
    */
   get corrupt(): CorruptSegment[] {
     if (this.#corrupt.size === 0) return []
-    const { firstToken } = this.dependencies.segments
+    const { segments } = this.dependencies
+    const { firstToken } = segments
     for (const segment of this.#corrupt)
-      if (segment.corruption === undefined || !this.#isListed(segment)) this.#corrupt.delete(segment)
+      if (segment.corruption === undefined || segments.find(segment.firstToken) !== segment)
+        this.#corrupt.delete(segment)
     return [...this.#corrupt]
       .filter(({ nextToken }) => nextToken > firstToken)
       .sort((a, b) => a.firstToken - b.firstToken)
@@ -212,7 +214,7 @@ export class SegmentIntegrity {
     const rebuilding = {
       expected,
       sources,
-      path: this.#repairPath,
+      path: join(this.options.directory, REPAIR_FILE),
       check: () => this.dependencies.blocks.closing.signal.throwIfAborted()
     }
     try {
@@ -270,13 +272,5 @@ export class SegmentIntegrity {
     if (segment.written < segment.fileLength) await flush()
     if (!this.#files.has(segment)) this.#files.set(segment, new RecordFile(segment))
     return this.#files.get(segment)
-  }
-
-  get #repairPath(): string {
-    return join(this.options.directory, REPAIR_FILE)
-  }
-
-  #isListed(segment: Segment): boolean {
-    return this.dependencies.segments.find(segment.firstToken) === segment
   }
 }

@@ -24,18 +24,14 @@ export class EventTail {
   #removed = 0
   #bytes = 0
 
-  constructor(private nextTokenValue: number) {}
+  constructor(public nextToken: number) {}
 
   get bytes(): number {
     return this.#bytes
   }
 
   get firstToken(): number {
-    return this.#head < this.#tokens.length ? this.#tokens[this.#head]! : this.nextTokenValue
-  }
-
-  get nextToken(): number {
-    return this.nextTokenValue
+    return this.#head < this.#tokens.length ? this.#tokens[this.#head]! : this.nextToken
   }
 
   push(record: TransactionRecord, position: number): void {
@@ -43,7 +39,7 @@ export class EventTail {
     this.#tokens.push(record.firstToken)
     this.#positions.push(position)
     this.#bytes += RECORD_HEADER_BYTES + record.events.length
-    this.nextTokenValue = record.firstToken + record.count
+    this.nextToken = record.firstToken + record.count
   }
 
   /**
@@ -52,7 +48,7 @@ export class EventTail {
    */
   trim(bytesMax: number, readableToken: number): void {
     while (this.#bytes > bytesMax && this.#head < this.#tokens.length) {
-      const end = this.#head + 1 < this.#tokens.length ? this.#tokens[this.#head + 1]! : this.nextTokenValue
+      const end = this.#head + 1 < this.#tokens.length ? this.#tokens[this.#head + 1]! : this.nextToken
       if (end > readableToken) break
       this.#bytes -= RECORD_HEADER_BYTES + this.#events[this.#head]!.length
       this.#events[this.#head++] = undefined
