@@ -249,6 +249,25 @@ t.test('entries that do not fit in memory are reloaded in chunks', async t => {
   t.ok(again.cache.loads > 5)
 })
 
+t.test('a group does not start if its log cannot be read, during either the scan or the replay', async t => {
+  const { consensus, log } = await started(1_000_000)
+  await propose(consensus, 1, 'x'.repeat(5000))
+  for (const [readsMax, message] of [
+    [0, /^bad sector$/],
+    [1, /its log cannot be read: bad sector/]
+  ] as const) {
+    const disk = log.reopened()
+    const read = disk.entries.bind(disk)
+    disk.entries = (...range) =>
+      disk.reads.length < readsMax ? read(...range) : Promise.reject(new Error('bad sector'))
+    const again = consensusOver(disk, { limits: { cacheBytesMax: 2000 } })
+    await again.open(new Map())
+    await t.rejects(again.start(1, new Recorder(), START), { message })
+    t.same(again.groups(), [])
+    t.equal(again.cache.bytes, 0)
+  }
+})
+
 t.test('a log without bootstrap entries belongs to a single-node group', async t => {
   const log = new HeldLog()
   const entries = ['a', 'b'].map((text, i) => ({ index: i + 1, term: 1, kind: 0, data: Buffer.from(text) }))
