@@ -157,14 +157,14 @@ export const MEMBERSHIP = [
     ['a restored learner becomes a voter', 'add(id, true)', 'add(id, false)', 'snapshots'],
     [
       'a restored joint configuration loses its outgoing voters',
-      'config.outgoing = new Set(conf.outgoing);',
-      '',
+      'GroupConfig.from(conf)',
+      'GroupConfig.from({ ...conf, outgoing: [] })',
       'conf-change-properties'
     ],
     [
       'a restored joint configuration loses its auto-leave flag',
-      'config.autoLeave = conf.autoLeave;',
-      '',
+      'GroupConfig.from(conf)',
+      'GroupConfig.from({ ...conf, autoLeave: false })',
       'conf-change-properties'
     ]
   ]),
