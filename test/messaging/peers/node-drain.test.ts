@@ -188,6 +188,19 @@ t.test('a node that starts while the only handlers are reconnecting', async t =>
   })
 })
 
+t.test('a node that starts while the only handlers are on a stopping node holds their messages', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  handler(cluster.get('a').commands)
+  new Handler(cluster.get('a').queries)
+  void cluster.get('a').leave(5000)
+  const c = cluster.start('c').messaging
+  cluster.network.settle()
+  c.commands.dispatch('default', command({ id: 'c1' }), () => {})
+  c.queries.query('default', queryRequest({ id: 'q1' }), new Caller())
+  t.same(handler(c.commands).out.commandIds(), ['c1'])
+  t.match(new Handler(c.queries).queries, [{ messageIdentifier: 'q1' }])
+})
+
 t.test('a stopping node still serves a client that had already been directed to it', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const a = cluster.get('a')
