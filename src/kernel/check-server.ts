@@ -10,13 +10,11 @@ import { readProduct } from './product.js'
 export async function checkServer(options: Omit<LoadOptions, 'declarations'>): Promise<CheckResult> {
   const { plugins, declarations, warnings, problem } = await trySelectPlugins(options)
   const findings = await runPluginChecks(plugins, { ...options, declarations })
-  const { text, exitCode } = checkConfiguration(
+  const problems = problem === undefined ? findings.problems : [problem]
+  return checkConfiguration(
     { ...options, declarations },
-    { ...findings, warnings: [...warnings, ...findings.warnings] }
+    { ...findings, problems, warnings: [...warnings, ...findings.warnings] }
   )
-  return problem === undefined
-    ? { text, exitCode }
-    : { text: `${text}\nPlugin errors:\n  ${problem}\n`, exitCode: 1 }
 }
 
 interface LoadedSelection {

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { checkServer } from '../../src/kernel/check-server.js'
 import { loadPlugins } from '../../src/kernel/loader/load-plugins.js'
 import type { Product } from '../../src/kernel/product.js'
 import { repository } from '../support/repository.js'
@@ -20,6 +21,17 @@ function load(list: readonly string[], { cwd = fixtures, builtIn = '/nowhere', p
 async function names(list: readonly string[], where?: Where): Promise<string[]> {
   return (await load(list, where)).map(({ plugin }) => plugin.name)
 }
+
+t.test('config check reports a missing plugin as an error', async t => {
+  const { text, exitCode } = await checkServer({
+    argv: ['--myelin.plugins=plugins/a'],
+    env: {},
+    cwd: fixtures
+  })
+  t.match(text, /^Errors:\n.*Plugin plugins\/a was not found.*must start with \.\//)
+  t.match(text, /1 error, 0 warnings\.\n$/)
+  t.equal(exitCode, 1)
+})
 
 t.test('loads ES modules and CommonJS plugins in list order', async t => {
   t.same(await names(['./cjs', './esm', './compiled-cjs']), ['cjs', 'esm', 'compiled-cjs'])

@@ -53,7 +53,9 @@ function locateBuiltIn(specifier: string, builtIn: string): LocatedPlugin | unde
 
 function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPaths): LocatedPlugin {
   if (!isPackageName(specifier))
-    throw notFound(specifier, ['nowhere, because it is neither a path nor a valid package name'])
+    throw notFound(specifier, [
+      'nothing, as it is neither a path nor a valid package name (a relative path must start with ./)'
+    ])
   const candidates = [
     ...withAncestors(cwd).map(directory => join(directory, 'node_modules', specifier)),
     ...path.flatMap(root => [root, join(root, 'node_modules')].map(parent => resolve(cwd, parent, specifier)))
