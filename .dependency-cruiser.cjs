@@ -89,7 +89,7 @@ module.exports = {
     {
       name: 'eventstore-features-use-narrow-interfaces',
       comment:
-        'a feature uses the core through StateCore and StoreCore, rather than depending on the whole context',
+        'a feature uses the core through StateServices and ApiServices, rather than depending on the whole context',
       severity: 'error',
       from: { path: '^src/eventstore/features/' },
       to: {

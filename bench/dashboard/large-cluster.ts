@@ -1,7 +1,7 @@
 // Times the dashboard in Chromium, with simulated responses for 50 nodes, 200 contexts and 5,000 clients.
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
-import { ROUND_MS } from '../../plugins/dashboard/stats-collector.js'
+import { COLLECTION_INTERVAL_MS } from '../../plugins/dashboard/stats-collector.js'
 import { startLarge } from '../../test/plugins/dashboard/simulated-cluster.js'
 import { Tab, withBrowser } from '../../test/support/browser.js'
 import { shippedServer } from '../../test/support/shipped-server.js'
@@ -40,9 +40,9 @@ t.test('the dashboard is fast for a large cluster', withBrowser(), async t => {
 
   for (const view of ['overview', 'contexts', 'applications']) {
     await tab.go(view)
-    await delay(1.5 * ROUND_MS)
+    await delay(1.5 * COLLECTION_INTERVAL_MS)
     const beforeMs = await busyMs()
-    await delay(REFRESHES * ROUND_MS)
+    await delay(REFRESHES * COLLECTION_INTERVAL_MS)
     const refreshMs = ((await busyMs()) - beforeMs) / REFRESHES
     t.ok(refreshMs < REFRESH_MS_MAX, `${view}: ${refreshMs.toFixed(0)} ms of main thread time per refresh`)
   }

@@ -8,7 +8,7 @@ import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
 import { type PruneResult, prune } from './create/prune.js'
 import { resolveTargetDirectory } from './create/target-directory.js'
 import { type ThrottleOptions, throttle } from './create/throttle.js'
-import { type Pause, readFile, replaceFile } from './files.js'
+import { readFile, replaceFile, type ThrottleHook } from './files.js'
 import { gapsOf } from './gaps.js'
 import type { NodeDirectories } from './node-directories.js'
 
@@ -142,7 +142,11 @@ export class Backups {
   }
 
   /** Removes older backups. Never rejects, because the new backup is complete even if pruning fails. */
-  async #prune(created: Backup, { keep, pruneExpired }: BackupRequest, pause: Pause): Promise<PruneResult> {
+  async #prune(
+    created: Backup,
+    { keep, pruneExpired }: BackupRequest,
+    pause: ThrottleHook
+  ): Promise<PruneResult> {
     if (keep === undefined) return NOTHING_PRUNED
     return prune(this.options.fs, created, { keep, pruneExpired }, pause).catch((error: unknown) => ({
       ...NOTHING_PRUNED,

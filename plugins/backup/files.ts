@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import type { FileSystem } from '../../src/storage/index.js'
 
 /** A throttling hook that is awaited between chunks of work. It throws to cancel the work. */
-export type Pause = () => Promise<void>
+export type ThrottleHook = () => Promise<void>
 
 /** Suffix of the file that `replaceFile` writes first. A crash may leave it behind. */
 export const TEMPORARY_SUFFIX = '.tmp'
@@ -55,7 +55,10 @@ export async function* readChunks(fs: FileSystem, path: string, bytes: number): 
 }
 
 /** Passes `chunks` through, and awaits `pause` after each one. */
-export async function* throttled(chunks: AsyncIterable<Buffer>, pause?: Pause): AsyncGenerator<Buffer> {
+export async function* throttled(
+  chunks: AsyncIterable<Buffer>,
+  pause?: ThrottleHook
+): AsyncGenerator<Buffer> {
   for await (const chunk of chunks) {
     yield chunk
     await pause?.()

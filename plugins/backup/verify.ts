@@ -4,7 +4,7 @@ import semver from 'semver'
 import { BackedUpMetadata } from '../../src/cluster/index.js'
 import { readProduct, reasonOf } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
-import { type Pause, readChunks, sha256OfChunks, sizeOf, throttled } from './files.js'
+import { readChunks, sha256OfChunks, sizeOf, type ThrottleHook, throttled } from './files.js'
 import {
   type BackupFile,
   FORMAT_VERSION,
@@ -81,7 +81,7 @@ export async function verifyContextFiles(
   fs: FileSystem,
   directory: string,
   context: SavedContext,
-  pause?: Pause
+  pause?: ThrottleHook
 ): Promise<string[]> {
   const problems: string[] = []
   for (const file of filesOf(context)) {
@@ -96,7 +96,7 @@ export async function verifyBackupFile(
   fs: FileSystem,
   directory: string,
   file: BackupFile,
-  pause?: Pause
+  pause?: ThrottleHook
 ): Promise<string | undefined> {
   const path = join(directory, file.path)
   try {

@@ -4,7 +4,7 @@ import { type GrpcMethod, listMethod } from '../../src/wire/grpc/index.js'
 import { type Operation, ServerError } from '../../src/wire/index.js'
 
 /** Defines a gRPC method that changes the cluster. Its response is a stream that completes without messages once the change is accepted. */
-export function changeMethod(
+export function clusterChangeMethod(
   path: string,
   operation: Operation,
   run: (request: Buffer) => Promise<void>
@@ -13,11 +13,11 @@ export function changeMethod(
     await run(request)
     return []
   }
-  return listMethod(path, handle, clusterWide(operation))
+  return listMethod(path, handle, clusterWideOptions(operation))
 }
 
 /** Returns the options for a cluster-wide method. The connection's context is irrelevant to it, and may not exist yet. */
-export function clusterWide(operation: Operation) {
+export function clusterWideOptions(operation: Operation) {
   return { anyContext: true, operation } as const
 }
 

@@ -8,7 +8,7 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
-import { changeMethod, clusterWide, toGroupOverview } from './admin-protocol.js'
+import { clusterChangeMethod, clusterWideOptions, toGroupOverview } from './admin-protocol.js'
 import { ContextUpdates } from './context-updates.js'
 import { findContext } from './lookups.js'
 
@@ -18,7 +18,7 @@ const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 export function contextAdminService(administration: Administration): GrpcService {
   const updates = new ContextUpdates(administration)
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
-    changeMethod(`${SERVICE}/${method}`, operation, run)
+    clusterChangeMethod(`${SERVICE}/${method}`, operation, run)
   return {
     methods: [
       change('CreateContext', 'CREATE_CONTEXT', async request => {
@@ -48,7 +48,7 @@ export function contextAdminService(administration: Administration): GrpcService
           rights.check(name)
           return contextMessage(administration, findContext(administration, name))
         },
-        clusterWide('AUTHENTICATED')
+        clusterWideOptions('AUTHENTICATED')
       ),
       listMethod(
         `${SERVICE}/GetContexts`,
@@ -57,10 +57,10 @@ export function contextAdminService(administration: Administration): GrpcService
             .contexts()
             .filter(({ context }) => rights.sees(context))
             .map(context => contextMessage(administration, context)),
-        clusterWide('AUTHENTICATED')
+        clusterWideOptions('AUTHENTICATED')
       ),
       {
-        ...clusterWide('AUTHENTICATED'),
+        ...clusterWideOptions('AUTHENTICATED'),
         kind: 'serverStream',
         path: `${SERVICE}/SubscribeContextUpdates`,
         open: call => updates.subscribe(call)

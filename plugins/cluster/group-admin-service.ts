@@ -10,7 +10,7 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
-import { changeMethod, clusterWide, roleName, toGroupOverview } from './admin-protocol.js'
+import { clusterChangeMethod, clusterWideOptions, roleName, toGroupOverview } from './admin-protocol.js'
 import { findGroup } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
@@ -18,9 +18,9 @@ const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
 /** Implements `io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService`. A change completes as soon as it is accepted. */
 export function groupAdminService(administration: Administration): GrpcService {
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
-    changeMethod(`${SERVICE}/${method}`, operation, run)
+    clusterChangeMethod(`${SERVICE}/${method}`, operation, run)
   const list = (method: string, operation: Operation, messages: () => Buffer[]) =>
-    listMethod(`${SERVICE}/${method}`, async () => messages(), clusterWide(operation))
+    listMethod(`${SERVICE}/${method}`, async () => messages(), clusterWideOptions(operation))
   const groupMessage = (group: GroupInfo) =>
     encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group))
   return {
@@ -52,7 +52,7 @@ export function groupAdminService(administration: Administration): GrpcService {
           const { name } = decodeMessage(GetReplicationGroupRequest, request)
           return groupMessage(findGroup(administration, name))
         },
-        clusterWide('LIST_REPLICATION_GROUPS')
+        clusterWideOptions('LIST_REPLICATION_GROUPS')
       )
     ]
   }

@@ -2,7 +2,7 @@ import {
   type Administration,
   type ContextDescription,
   type Finding,
-  pollContexts
+  scheduleContextScan
 } from '../../src/cluster/index.js'
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
 
@@ -25,7 +25,7 @@ export class HealthLog {
     private readonly clock: Clock,
     private readonly log: Logger
   ) {
-    this.#timer = pollContexts(
+    this.#timer = scheduleContextScan(
       clock,
       POLL_MS,
       () => this.#leaders.size,

@@ -16,7 +16,7 @@ const POLICY = [
 ].join('; ')
 
 /** The two HTML documents: the shell that the dashboard script renders into, and the login form, which works without JavaScript. */
-export const documents: BrowserPages = {
+export const dashboardPages: BrowserPages = {
   policy: POLICY,
   start: () =>
     frame(

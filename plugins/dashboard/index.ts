@@ -12,7 +12,7 @@ import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { BrowserPages, HttpRoutes } from '../../src/wire/index.js'
 import { ClusterReader } from './cluster-reader.js'
-import { documents } from './documents.js'
+import { dashboardPages } from './documents.js'
 import { eventRoute } from './event-route.js'
 import { fileRoutes } from './file-routes.js'
 import { StateRoutes } from './state-routes.js'
@@ -39,7 +39,7 @@ export default definePlugin({
   register: ({ services }) => {
     let assembled: ReturnType<typeof assemble> | undefined
     const components = (bound: Services) => (assembled ??= assemble(bound))
-    services.bind(BrowserPages, () => documents)
+    services.bind(BrowserPages, () => dashboardPages)
     services.add(HttpRoutes, bound => ({ routes: [...fileRoutes(), eventRoute(components(bound).reader)] }))
     services.add(HttpRoutes, bound => components(bound).states)
     services.add(MetricsSource, bound => components(bound).states)

@@ -68,7 +68,7 @@ export interface Member {
 }
 
 /** The fields that contexts and replication groups have in common. */
-export interface Replicated {
+export interface ReplicationState {
   readonly name: string
   readonly roles: readonly Member[]
   readonly changePending: boolean
@@ -77,11 +77,11 @@ export interface Replicated {
   readonly waitsFor?: string | undefined
 }
 
-export interface Group extends Replicated {
+export interface Group extends ReplicationState {
   readonly contexts: readonly string[]
 }
 
-export interface ContextState extends Replicated {
+export interface ContextState extends ReplicationState {
   readonly replicationGroup: string
   readonly dcbContext?: true
   readonly leader: string | null

@@ -3,12 +3,12 @@ import { type ClusterStats, combineStats, type ListedProcessor, nextPosition } f
 import type { EventPosition, NodeStats } from './node-stats.js'
 
 /** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
-export const ROUND_MS = 1000
+export const COLLECTION_INTERVAL_MS = 1000
 const PROCESSORS_WAIT_MS = 300
 /** Each position costs its leader one read per round. For processors beyond this limit, the lag is reported in events but not in time. */
 const POSITIONS_MAX = 200
 
-export interface StatsCollectorPorts {
+export interface StatsCollectorDeps {
   readonly stats: (positions: readonly EventPosition[]) => Promise<ReadonlyMap<string, NodeStats>>
   readonly processors: () => Promise<readonly ListedProcessor[]>
   readonly clock: Clock
@@ -22,13 +22,13 @@ export class StatsCollector {
   #processors: readonly ListedProcessor[] = []
   readonly #listing = new SingleFlight()
 
-  constructor(private readonly ports: StatsCollectorPorts) {}
+  constructor(private readonly deps: StatsCollectorDeps) {}
 
   /** Returns the stats of the current round, starting a new round if the previous one has expired. */
   latest(): Promise<ClusterStats> {
     this.#round ??= this.#collect().finally(() => {
       this.#roundExpired = new Promise(resolve =>
-        this.ports.clock.after(ROUND_MS, () => {
+        this.deps.clock.after(COLLECTION_INTERVAL_MS, () => {
           this.#round = undefined
           resolve()
         })
@@ -46,7 +46,7 @@ export class StatsCollector {
     this.rounds++
     const processors = await this.#newestProcessors()
     const positions = processors.flatMap(processor => nextPosition(processor) ?? []).slice(0, POSITIONS_MAX)
-    return combineStats(await this.ports.stats(positions), processors, this.ports.clock.now())
+    return combineStats(await this.deps.stats(positions), processors, this.deps.clock.now())
   }
 
   /**
@@ -54,7 +54,7 @@ export class StatsCollector {
    * list.
    */
   async #newestProcessors(): Promise<readonly ListedProcessor[]> {
-    const { processors, clock } = this.ports
+    const { processors, clock } = this.deps
     const listing = this.#listing.run(async () => {
       this.#processors = await processors()
     })

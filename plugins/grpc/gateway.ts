@@ -18,11 +18,11 @@ import {
   type LocalCalls
 } from '../../src/wire/grpc/index.js'
 import { type AccessGate, ServerError } from '../../src/wire/index.js'
+import { withContextFromMessage } from './context-from-message.js'
 import { grpcMeasurements } from './grpc-metrics.js'
 import { GrpcServer, type GrpcServerOptions } from './grpc-server.js'
 import { HealthService } from './health-service.js'
 import { LocalExchange } from './local-exchange.js'
-import { withNamedContext } from './named-context.js'
 import { ReflectionService } from './reflection-service.js'
 
 export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'gate' | 'access'> {
@@ -30,7 +30,7 @@ export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'ga
 }
 
 /** What other plugins contribute to the gRPC port. */
-export interface GatewayDependencies {
+export interface GatewayDeps {
   readonly services: readonly GrpcService[]
   readonly checks: readonly HealthCheck[]
   readonly gate: ContextGate | undefined
@@ -56,7 +56,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     return this.#server?.port ?? 0
   }
 
-  async start(dependencies: GatewayDependencies): Promise<void> {
+  async start(dependencies: GatewayDeps): Promise<void> {
     const { clock, log } = this.options
     const served = (): readonly string[] => server.methods.services
     const isServed = (service: string): boolean => served().includes(service)
@@ -66,7 +66,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     for (const { methods } of services) methods.forEach(requireOperation)
     const routed = forwarding === undefined ? services : services.map(service => forwarding.apply(service))
     const named = routed.map(({ methods }) => ({
-      methods: methods.map(method => withNamedContext(method, gate))
+      methods: methods.map(method => withContextFromMessage(method, gate))
     }))
     const server = new GrpcServer({ ...this.options, services: named, gate, access })
     await server.start()

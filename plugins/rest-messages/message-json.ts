@@ -19,7 +19,7 @@ import {
   readTypedMap,
   type TypedValue
 } from '../../src/wire/index.js'
-import { CLIENT } from './methods.js'
+import { REST_CLIENT } from './methods.js'
 import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
 /** A message from `parseExact`, whose metadata still has all the digits that `JSON.parse` rounds off. */
@@ -72,7 +72,7 @@ export function encodeEvent(json: Infer<typeof EventJson>, exact: ExactMessage, 
 export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessage, nowMs: number): Buffer {
   const command = encodeMessage(Command, {
     ...commonFields(json, nowMs),
-    ...CLIENT,
+    ...REST_CLIENT,
     name: json.name,
     processingInstructions: [instruction(ProcessingKey.ROUTING_KEY, json.routingKey)]
   })
@@ -83,7 +83,7 @@ export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessa
 export function encodeQuery(json: Infer<typeof QueryJson>, exact: ExactMessage, nowMs: number): Buffer {
   const query = encodeMessage(QueryRequest, {
     ...commonFields(json, nowMs),
-    ...CLIENT,
+    ...REST_CLIENT,
     query: json.query,
     responseType: serializedObject(json.responseType),
     processingInstructions: [

@@ -13,7 +13,7 @@ export const METHODS = {
 }
 
 /** The name under which HTTP callers appear in metrics and client lists. */
-export const CLIENT = { clientId: 'REST', componentName: 'REST' }
+export const REST_CLIENT = { clientId: 'REST', componentName: 'REST' }
 
 /** Returns the response of a method that sends exactly one. Throws an `AbortError` if the caller has disconnected. */
 export async function singleResponse(responses: AsyncIterable<Buffer>): Promise<Buffer> {

@@ -18,7 +18,7 @@ import {
 } from '../../src/wire/index.js'
 import { describeStream, eventStream, serverEvent } from './event-stream.js'
 import { clampInteger, eventJson } from './message-json.js'
-import { CLIENT, METHODS } from './methods.js'
+import { METHODS, REST_CLIENT } from './methods.js'
 import { EXAMPLE_EVENT } from './schemas.js'
 
 const END = ':End of stream\n\n'
@@ -137,7 +137,7 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   let remaining = clampInteger(query.maxEvents)
   if (remaining <= 0) return
   const message = encodeMessage(GetEventsRequest, {
-    ...CLIENT,
+    ...REST_CLIENT,
     trackingToken: /^\d{1,15}$/.test(lastEventId) ? Number(lastEventId) : clampInteger(query.trackingToken),
     numberOfPermits: remaining,
     processor: '',

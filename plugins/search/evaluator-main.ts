@@ -2,7 +2,7 @@
 import { createContext, Script } from 'node:vm'
 import { compileSelection, Search, type Selection, type SelectionResult } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { PackedEvents, StepRequest, StepResponse, Steps } from './evaluator-steps.js'
+import type { EvaluatorSteps, PackedEvents, StepRequest, StepResponse } from './evaluator-steps.js'
 
 const TAKEN_BYTES_MAX = 64 * 1024
 const SELECT_MS = 50
@@ -12,7 +12,7 @@ let search: Search
 const selections = new Map<string, ReturnType<typeof compileSelection>>()
 const backlog = () => ({ rows: search.waiting.count, textLength: search.waiting.textLength })
 
-const steps: Steps = {
+const steps: EvaluatorSteps = {
   start(options) {
     search = new Search(options)
     return { columns: search.columns, scope: search.scope }

@@ -2,7 +2,7 @@ import type { Scope, SearchOptions, Selection, SelectionResult } from '../../src
 import type { ErrorCode } from '../../src/wire/index.js'
 
 /** The amount of output that is buffered in an evaluator. */
-export interface Backlog {
+export interface EvaluatorBacklog {
   readonly rows: number
   readonly textLength: number
 }
@@ -17,18 +17,18 @@ export interface PackedEvents {
 }
 
 /** The operations that the node can request from an evaluator, one at a time. */
-export interface Steps {
+export interface EvaluatorSteps {
   /** Starts a new search, discarding the previous one. */
   start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
-  add(events: PackedEvents): Backlog
+  add(events: PackedEvents): EvaluatorBacklog
   /** Evaluates a persistent stream's selection. If evaluation is slow, returns results for only a prefix so that other streams can run. */
   select(events: PackedEvents & { readonly selection: Selection }): SelectionResult[]
   /** Removes and returns buffered rows, each encoded as a `QueryEventsResponse`. */
-  take(countMax: number): Backlog & { readonly messages: readonly Buffer[] }
+  take(countMax: number): EvaluatorBacklog & { readonly messages: readonly Buffer[] }
 }
 
 export interface StepRequest {
-  readonly step: keyof Steps
+  readonly step: keyof EvaluatorSteps
   readonly input: unknown
   readonly timeoutMs: number
 }

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { constants, setPriority } from 'node:os'
 import { ServerError } from '../../src/wire/index.js'
-import type { StepRequest, StepResponse, Steps } from './evaluator-steps.js'
+import type { EvaluatorSteps, StepRequest, StepResponse } from './evaluator-steps.js'
 
 export interface EvaluatorLimits {
   /** myelin.search.memory-max */
@@ -59,10 +59,10 @@ export class Evaluator {
   }
 
   /** Runs one step in the process. Only one step may be in flight at a time. */
-  run<Step extends keyof Steps>(
+  run<Step extends keyof EvaluatorSteps>(
     step: Step,
-    input: Parameters<Steps[Step]>[0]
-  ): Promise<ReturnType<Steps[Step]>> {
+    input: Parameters<EvaluatorSteps[Step]>[0]
+  ): Promise<ReturnType<EvaluatorSteps[Step]>> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
       this.#pending = { resolve, reject }

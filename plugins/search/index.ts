@@ -4,7 +4,7 @@ import { QueryEventsRequest } from '../../src/wire/generated/event.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { SearchCall } from './search-call.js'
-import { Searches, SearchesToken, type SearchLimits } from './searches.js'
+import { type SearchLimits, SearchManager, SearchManagerToken } from './search-manager.js'
 import { StreamSelector, StreamSelectorToken } from './stream-selector.js'
 
 /** Provides event and snapshot search (EventStore.QueryEvents), and evaluates the filters of persistent streams. */
@@ -12,13 +12,15 @@ export default definePlugin({
   name: 'search',
   version: '1.0.0',
   kernel: '*',
-  provides: [SearchesToken, StreamSelectorToken],
+  provides: [SearchManagerToken, StreamSelectorToken],
   requires: [EventStoreToken, Clock],
   extends: [GrpcService, MetricsSource, EventSelector],
   register: ({ services, settings }) => {
-    services.bind(SearchesToken, bound => new Searches(limitsOf(settings), bound.get(Clock)))
-    services.add(GrpcService, bound => searchService(bound.get(EventStoreToken), bound.get(SearchesToken)))
-    services.add(MetricsSource, bound => bound.get(SearchesToken))
+    services.bind(SearchManagerToken, bound => new SearchManager(limitsOf(settings), bound.get(Clock)))
+    services.add(GrpcService, bound =>
+      searchService(bound.get(EventStoreToken), bound.get(SearchManagerToken))
+    )
+    services.add(MetricsSource, bound => bound.get(SearchManagerToken))
     const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
     services.bind(
       StreamSelectorToken,
@@ -30,7 +32,7 @@ export default definePlugin({
   stop: ({ services }) => services.get(StreamSelectorToken).stop()
 })
 
-function searchService(eventStore: EventStore, searches: Searches): GrpcService {
+function searchService(eventStore: EventStore, searches: SearchManager): GrpcService {
   return {
     methods: [
       {

@@ -4,9 +4,9 @@ import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generate
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
 import type { Evaluator } from './evaluator.js'
-import type { Backlog } from './evaluator-steps.js'
-import type { Searches } from './searches.js'
-import { type Batch, eventSource, type Source, snapshotSource } from './sources.js'
+import type { EvaluatorBacklog } from './evaluator-steps.js'
+import type { SearchManager } from './search-manager.js'
+import { type EventBatch, eventSource, type SearchSource, snapshotSource } from './sources.js'
 
 const FLUSH_INTERVAL_MS = 100
 /** While a search is catching up, most rows are soon superseded, so each large flush doubles the interval up to this maximum. */
@@ -24,7 +24,7 @@ export class SearchCall implements StreamListener {
   readonly #ended = new AbortController()
   #admitted: Evaluator | undefined
   #deadline: Timer | undefined
-  #backlog: Backlog = { rows: 0, textLength: 0 }
+  #backlog: EvaluatorBacklog = { rows: 0, textLength: 0 }
   #permits = 0
   #isWritable = true
   #readBytes = 0
@@ -35,7 +35,7 @@ export class SearchCall implements StreamListener {
   constructor(
     private readonly call: StreamCall,
     private readonly store: ContextStore,
-    private readonly searches: Searches
+    private readonly searches: SearchManager
   ) {}
 
   get caller(): string | undefined {
@@ -111,7 +111,7 @@ export class SearchCall implements StreamListener {
     await this.#sendAll()
   }
 
-  async #read(source: Source, isLive: boolean): Promise<void> {
+  async #read(source: SearchSource, isLive: boolean): Promise<void> {
     let isComplete = false
     for await (const batch of source) {
       if (batch !== 'caughtUp') await this.#add(batch)
@@ -129,7 +129,7 @@ export class SearchCall implements StreamListener {
     }
   }
 
-  async #add({ firstToken, events, tags }: Batch): Promise<void> {
+  async #add({ firstToken, events, tags }: EventBatch): Promise<void> {
     const { clock, counts, limits } = this.searches
     const bytes = Buffer.concat(events)
     counts.events += events.length

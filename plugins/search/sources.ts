@@ -8,7 +8,7 @@ import type { Scope } from '../../src/search/index.js'
 import { readEventContent, ServerError, scanEvent } from '../../src/wire/index.js'
 
 /** Events with consecutive tokens, in their stored encoding. */
-export interface Batch {
+export interface EventBatch {
   readonly firstToken: number
   readonly events: readonly Buffer[]
   /** For each event, the tags that override its encoded tags, if any. */
@@ -19,7 +19,7 @@ export interface Batch {
  * The input of a search. It yields `caughtUp` after everything that was stored when the search started, and again whenever it has caught up
  * with later appends. It ends when nothing more can match.
  */
-export type Source = AsyncGenerator<Batch | 'caughtUp'>
+export type SearchSource = AsyncGenerator<EventBatch | 'caughtUp'>
 
 /** Batches are small because they are read and copied on the thread that also sequences appends. */
 const BATCH = { events: 256, bytes: 64 * 1024 }
@@ -28,12 +28,12 @@ const AGGREGATES_PER_READ = 256
 const NEW_SNAPSHOTS_MAX = 10_000
 
 /** Reads the events within the scope. */
-export function eventSource(store: ContextStore, scope: Scope): Source {
+export function eventSource(store: ContextStore, scope: Scope): SearchSource {
   if (scope.aggregateId === undefined) return byToken(store, scope)
   return (store.feature(dcbFeature).isActive ? ofTaggedAggregate : ofAggregate)(store, scope.aggregateId)
 }
 
-async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): Source {
+async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): SearchSource {
   const head = await store.currentLastToken()
   let next = Math.max(
     fromToken,
@@ -60,7 +60,7 @@ async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newe
   } while (next <= toToken)
 }
 
-async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
+async function* ofAggregate(store: ContextStore, aggregateId: string): SearchSource {
   for (let next = await store.feature(aggregateFeature).firstRemainingSequence(aggregateId); ; ) {
     const seenToken = store.lastToken()
     const request = { aggregateId, initialSequence: next, maxSequence: 0, allowSnapshots: false }
@@ -73,7 +73,7 @@ async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
   }
 }
 
-async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Source {
+async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): SearchSource {
   for (let next = 0; ; ) {
     const seenToken = store.lastToken()
     for await (const found of store.feature(aggregateFeature).eventsWithTokens(aggregateId, next)) {
@@ -94,7 +94,7 @@ export async function* snapshotSource(
   store: ContextStore,
   { aggregateId }: Pick<Scope, 'aggregateId'>,
   addedMax = NEW_SNAPSHOTS_MAX
-): Source {
+): SearchSource {
   await store.caughtUp()
   const stored = store.feature(snapshotFeature)
   if (store.feature(dcbFeature).isActive && stored.count === 0)
@@ -156,7 +156,7 @@ async function* snapshotsOf(
   }
 }
 
-function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<Batch> {
+function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<EventBatch> {
   for (let start = 0, end = 0; start < events.length; start = end) {
     for (let bytes = 0; end < events.length && bytes < BATCH.bytes; end++) bytes += events[end]!.length
     yield { firstToken: firstToken + start, events: events.slice(start, end) }
@@ -165,9 +165,9 @@ function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<Ba
 
 /** Attaches tags and splits the batch further, because an event's tags can be much larger than the event itself. */
 async function* withTags(
-  { firstToken, events }: Batch,
+  { firstToken, events }: EventBatch,
   tagsOf: (token: number) => Promise<readonly string[] | undefined>
-): AsyncGenerator<Batch> {
+): AsyncGenerator<EventBatch> {
   for (let start = 0, end = 0; start < events.length; start = end) {
     const tags = []
     for (let bytes = 0; end < events.length && bytes < BATCH.bytes; end++) {

@@ -6,7 +6,7 @@ import { subjectOf } from './material/names.js'
 import { portConfigs } from './tls-ports.js'
 
 /** Validates the certificates as startup would, and reports when they expire. Used by `myelin config check`. */
-export async function checkFiles(settings: Settings): Promise<Findings> {
+export async function checkTlsFiles(settings: Settings): Promise<Findings> {
   const findings = { problems: [] as string[], warnings: [] as string[], notes: [] as string[] }
   const nowMs = Date.now()
   try {

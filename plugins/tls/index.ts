@@ -1,6 +1,6 @@
 import { Clock, definePlugin, HealthCheck, Logger, MetricsSource } from '../../src/kernel/index.js'
 import { Tls } from '../../src/wire/index.js'
-import { checkFiles } from './check-files.js'
+import { checkTlsFiles } from './check-files.js'
 import { tlsHealth, tlsMetrics } from './expiry.js'
 import { isTlsEnabled, portConfigs, TlsPorts, TlsPortsToken } from './tls-ports.js'
 
@@ -25,5 +25,5 @@ export default definePlugin({
   },
   start: ({ services, settings }) => services.get(TlsPortsToken).start(portConfigs(settings)),
   stop: ({ services }) => services.get(TlsPortsToken).stop(),
-  check: checkFiles
+  check: checkTlsFiles
 })

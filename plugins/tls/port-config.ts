@@ -1,9 +1,9 @@
 import { hostname } from 'node:os'
 import { httpClientAuth, nodeIdentity, type PropertyName, type Settings } from '../../src/kernel/index.js'
 import { type TlsPort, tlsEnabledBy } from '../../src/wire/index.js'
-import type { Purpose } from './material/key-pair.js'
+import type { ConfiguredFile } from './material/configured-file.js'
+import type { CertificatePurpose } from './material/key-pair.js'
 import type { KeyStoreFile } from './material/key-store.js'
-import type { NamedFile } from './material/named-file.js'
 import { type TlsPolicy, tlsPolicy } from './tls-policy.js'
 
 /** The TLS configuration of one port. */
@@ -11,11 +11,11 @@ export interface PortConfig {
   readonly port: TlsPort
   readonly pair: KeyPairFiles
   /** The file of trusted CAs. If undefined, the public CAs are trusted. */
-  readonly trust: NamedFile | undefined
+  readonly trust: ConfiguredFile | undefined
   readonly clientAuth: 'none' | 'optional' | 'require'
   /** The field of a client certificate that identifies the application. */
   readonly principal: 'cn' | 'san-uri' | 'off'
-  readonly purpose: Purpose
+  readonly purpose: CertificatePurpose
   readonly policy: TlsPolicy
   readonly protocols?: readonly string[]
   /** The advertised host name of the port, and the property that sets it. */
@@ -24,7 +24,7 @@ export interface PortConfig {
 }
 
 export type KeyPairFiles =
-  | { readonly kind: 'pem'; readonly chain: NamedFile; readonly key: NamedFile }
+  | { readonly kind: 'pem'; readonly chain: ConfiguredFile; readonly key: ConfiguredFile }
   | { readonly kind: 'keyStore'; readonly store: KeyStoreFile }
 
 const SSL = 'axoniq.axonserver.ssl'
@@ -149,7 +149,7 @@ function pemOf(
 function requireTrustFile(
   clientAuth: PortConfig['clientAuth'],
   property: string,
-  trust: NamedFile | undefined,
+  trust: ConfiguredFile | undefined,
   trustProperty: string
 ): void {
   if (clientAuth === 'none' || trust !== undefined) return
@@ -158,7 +158,7 @@ function requireTrustFile(
   )
 }
 
-function fileOf(settings: Settings, property: PropertyName): NamedFile | undefined {
+function fileOf(settings: Settings, property: PropertyName): ConfiguredFile | undefined {
   const path = settings.string(property)
   return path === undefined || path === '' ? undefined : { property, path }
 }

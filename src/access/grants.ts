@@ -42,13 +42,13 @@ export function formatGrants(grants: Grants): string[] {
 /** Returns whether the grants permit the operation in the context or, if `context` is undefined, in at least one context. */
 export function allows(grants: Grants, operation: Operation, context: string | undefined): boolean {
   if (operation === 'OPEN' || (operation === 'AUTHENTICATED' && context === undefined)) return true
-  if (operation === 'AUTHENTICATED') return seesContext(grants, context!)
+  if (operation === 'AUTHENTICATED') return canViewContext(grants, context!)
   const required: readonly Role[] = OPERATIONS[operation]
   return required.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
 }
 
 /** Returns whether listings include the context: the caller has a role in it, or may view the whole cluster's configuration. */
-export function seesContext(grants: Grants, context: string): boolean {
+export function canViewContext(grants: Grants, context: string): boolean {
   const hasRole = grants.some(grant => grant.context === context || grant.context === ALL_CONTEXTS)
   return hasRole || [...CLUSTER_ROLES].some(role => has(grants, role, ADMIN_CONTEXT))
 }

@@ -20,5 +20,5 @@ export {
 } from './grants.js'
 export { LogRateLimiter } from './log-rate-limiter.js'
 export { networkOf } from './network-of.js'
-export { requireOtherAccount, requireRemainingAdministrator } from './own-account.js'
+export { rejectOwnAccountChange, requireRemainingAdministrator } from './own-account.js'
 export { Passwords } from './passwords.js'

@@ -4,7 +4,7 @@ import { applicationId, userId } from './account-index.js'
 import { allows, type Grants } from './grants.js'
 
 /** Throws AXONIQ-1001 if the caller is this user. Users cannot change or delete their own accounts, so the last administrator remains. */
-export function requireOtherAccount(caller: Identity | undefined, user: string): void {
+export function rejectOwnAccountChange(caller: Identity | undefined, user: string): void {
   if (caller?.id === userId(user))
     throw new ServerError('AXONIQ-1001', 'You cannot change your own account. Ask another administrator')
 }

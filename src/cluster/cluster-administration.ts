@@ -9,9 +9,9 @@ import type {
   RemovalOptions
 } from './administration.js'
 import type { Cluster } from './cluster.js'
-import { collectClusterFacts } from './health/collect-facts.js'
 import { HealthEvaluator } from './health/evaluator.js'
-import type { ClusterFacts, HttpEndpoint } from './health/facts.js'
+import type { ClusterObservation, HttpEndpoint } from './health/observation.js'
+import { observeCluster } from './health/observe-cluster.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
 import type { FormationStatus } from './membership/autocluster.js'
@@ -236,9 +236,9 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.transferLeadership(record, node)
   }
 
-  #facts(): ClusterFacts {
+  #facts(): ClusterObservation {
     const { cluster, wait, http } = this.options
-    return collectClusterFacts({
+    return observeCluster({
       node: cluster.record?.name ?? this.node,
       notJoined: wait?.reason ?? cluster.rejoiner.reason,
       split: cluster.split,

@@ -3,7 +3,7 @@ import type { Timer } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { type Components, createComponents } from './components.js'
-import type { SplitBrainFacts } from './health/facts.js'
+import type { SplitBrainObservation } from './health/observation.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
 import { isMemberRemoved } from './replicas/removal-checker.js'
@@ -93,7 +93,7 @@ export class Cluster {
   }
 
   /** Describes a split brain, if this node has detected one: two clusters, one of which lists a node of the other as a member. */
-  get split(): SplitBrainFacts | undefined {
+  get split(): SplitBrainObservation | undefined {
     const { rival, isSuspended } = this.bootstrapGuard
     const { rivals } = this.#components.fence
     if (rival === undefined && !isSuspended)

@@ -2,12 +2,12 @@ import { type EventStore, transformationFeature } from '../eventstore/index.js'
 import { RpcClient } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
+import { AddressRelocator } from './membership/address-relocator.js'
 import { BootstrapGuard } from './membership/bootstrap-guard.js'
 import { Joiner } from './membership/joiner.js'
 import { LocalNodeRecord } from './membership/local-node-record.js'
 import { MembershipReconciler } from './membership/reconciler.js'
 import { Rejoiner } from './membership/rejoiner.js'
-import { Relocation } from './membership/relocation.js'
 import { Topology } from './membership/topology.js'
 import { AdminGroup } from './metadata/admin-group.js'
 import type { RecoveryDecision } from './metadata/records.js'
@@ -33,7 +33,7 @@ import { ClusterRpc, type ContextFailure } from './rpc/protocol.js'
 import { Retention } from './tiering/retention.js'
 
 /** The life-cycle callbacks that `Cluster` provides to its components. */
-export interface LifeCycle {
+export interface LifecycleHooks {
   /** Returns the names of the nodes that this node is connected to. */
   readonly connected: () => readonly string[]
   /** Reconciles this node with a committed metadata change. */
@@ -58,7 +58,7 @@ function truncateFailures(failing: readonly ContextFailure[]): ContextFailure[] 
 }
 
 /** Creates and wires the cluster components of one node. Each receives the components created before it, and callbacks for later ones. */
-export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) {
+export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHooks) {
   const { eventStore } = options
   const { connected, isStopped } = lifeCycle
   const node = options.describe().name
@@ -98,7 +98,11 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const changes = new MetadataWriter({ ...common, reports })
 
   // This node's membership in the cluster.
-  const relocation: Relocation = new Relocation({ ...common, changes, changed: () => topology.update() })
+  const relocation: AddressRelocator = new AddressRelocator({
+    ...common,
+    changes,
+    changed: () => topology.update()
+  })
   const topology = new Topology({ ...common, relocation })
   const ownRecord = new LocalNodeRecord({ ...common, changes, isMoving: () => relocation.isMoving })
   // A node that has lost its journal must not act as the member that the metadata still lists.

@@ -24,11 +24,11 @@ export {
   ignoredProperties,
   RETENTION_TIME
 } from './metadata/context-properties.js'
+export { scheduleContextScan } from './metadata/context-scan.js'
 export { MarkerFiles } from './metadata/marker-files.js'
 export { NODE_ROLES } from './metadata/members.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
 export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
-export { pollContexts } from './metadata/poll-contexts.js'
 export type { NodeAndRole, NodeDescription, RecoveryRecord } from './metadata/records.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'

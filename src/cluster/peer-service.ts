@@ -1,6 +1,6 @@
 import type { Membership } from '../consensus/index.js'
 import { type NodeService, rpcHandler } from '../peers/index.js'
-import { Admission, type AdmissionOptions } from './membership/admission.js'
+import { JoinHandler, type JoinHandlerOptions } from './membership/join-handler.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import { describeRecoveries } from './recovery/fence.js'
 import type { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
@@ -8,7 +8,7 @@ import type { Attester } from './replicas/quarantine/attester.js'
 import type { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from './rpc/protocol.js'
 
-export interface ClusterServiceOptions extends AdmissionOptions {
+export interface ClusterServiceOptions extends JoinHandlerOptions {
   readonly attester: Attester
   readonly stores: StoreQueryHandler
   readonly reports: NodeReports
@@ -18,7 +18,7 @@ export interface ClusterServiceOptions extends AdmissionOptions {
 /** Implements the methods of `ClusterRpc`. */
 export function clusterService(options: ClusterServiceOptions): NodeService {
   const { admin, changes, reports, consensus } = options
-  const admission = new Admission(options)
+  const admission = new JoinHandler(options)
   return {
     methods: [
       rpcHandler(ClusterRpc.join, call => admission.admit(call)),

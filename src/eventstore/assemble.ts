@@ -1,6 +1,6 @@
 import { EventStore } from './core/event-store.js'
-import type { CoreOptions, EventStorePorts } from './core/event-store-options.js'
-import { FeatureSet, type WiredFeature, wire } from './core/feature-set.js'
+import type { CoreOptions, EventStoreDeps } from './core/event-store-options.js'
+import { FeatureSet, type WiredFeature, wireFeature } from './core/feature-set.js'
 import { aggregateFeature as aggregates } from './features/aggregates/aggregate-feature.js'
 import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
 import type { DcbOptions } from './features/dcb/tag-limits.js'
@@ -27,22 +27,22 @@ export interface EventStoreOptions extends CoreOptions, FeatureOptions {}
  */
 export function builtInFeatures(options: FeatureOptions): WiredFeature[] {
   return [
-    wire(aggregates, { snapshots, dcb, retention }),
-    wire(snapshots, { aggregates, dcb, options }),
-    wire(schedules, { aggregates, dcb }),
-    wire(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
-    wire(transformations, { dcb }),
-    wire(dcb, { aggregates, transformations, retention, options: options.tags }),
-    wire(retention, { transformations, dcb }),
-    wire(keyedSnapshots, { dcb })
+    wireFeature(aggregates, { snapshots, dcb, retention }),
+    wireFeature(snapshots, { aggregates, dcb, options }),
+    wireFeature(schedules, { aggregates, dcb }),
+    wireFeature(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
+    wireFeature(transformations, { dcb }),
+    wireFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
+    wireFeature(retention, { transformations, dcb }),
+    wireFeature(keyedSnapshots, { dcb })
   ]
 }
 
 /** Creates a node's event store. All members of a group must have the same features, so only tests override `features`. */
 export function assembleEventStore(
   options: EventStoreOptions,
-  ports: EventStorePorts,
+  deps: EventStoreDeps,
   features = builtInFeatures(options)
 ): EventStore {
-  return new EventStore(options, ports, new FeatureSet(features))
+  return new EventStore(options, deps, new FeatureSet(features))
 }

@@ -3,7 +3,7 @@ import { type MetaDataText, ServerError } from '../wire/index.js'
 /** The work that a stopping node must still complete. */
 export interface InFlightWork {
   /** Returns true if a new message with this sender and metadata is needed to complete the work. */
-  needs(clientId: string, metaData: () => MetaDataText): boolean
+  deps(clientId: string, metaData: () => MetaDataText): boolean
 }
 
 /** Verifies that this node serves the clients of a context. */
@@ -74,7 +74,7 @@ export class Admission {
 
   /** Returns true if work that started before the shutdown needs this message. */
   isNeeded(clientId: string, metaData: () => MetaDataText): boolean {
-    return this.#work?.needs(clientId, metaData) === true
+    return this.#work?.deps(clientId, metaData) === true
   }
 }
 

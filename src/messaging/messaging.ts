@@ -46,7 +46,7 @@ export interface MessagingOptions {
   readonly processorInfoTimeoutMs: number
 }
 
-export interface MessagingPorts {
+export interface MessagingDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
@@ -80,17 +80,17 @@ export class Messaging {
 
   constructor(
     options: MessagingOptions,
-    private readonly ports: MessagingPorts
+    private readonly deps: MessagingDeps
   ) {
-    const { clock, log, randomId, node } = ports
+    const { clock, log, randomId, node } = deps
     this.node = node
     this.served = new ServedContexts(node.name)
     this.admission = new Admission(this.served)
     this.clients = new ClientRegistry(randomId, clock)
     const { served, admission, clients, topology } = this
-    const routerPorts = { clock, log, randomId, clients, handlers: topology, admission }
-    this.commands = new CommandRouter(options.commands, routerPorts)
-    this.queries = new QueryRouter(options.queries, routerPorts)
+    const routerDeps = { clock, log, randomId, clients, handlers: topology, admission }
+    this.commands = new CommandRouter(options.commands, routerDeps)
+    this.queries = new QueryRouter(options.queries, routerDeps)
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
@@ -112,11 +112,11 @@ export class Messaging {
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
     const { commands, queries, platform } = this
     const components = { served, admission, clients, commands, queries, platform, clock }
-    const { calls } = ports
+    const { calls } = deps
     if (calls !== undefined)
       this.peers = new PeerMessaging(peerOptions, { ...components, calls, processors, instructMs })
     this.processors = new EventProcessors(processors, platform, this.peers?.clients)
-    this.processorBalancer = new ProcessorBalancer(this.processors, ports)
+    this.processorBalancer = new ProcessorBalancer(this.processors, deps)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...components, node: node.name, loads: this.peers?.loads })
     this.#moves = new ClientMover(components)
@@ -156,7 +156,7 @@ export class Messaging {
 
   /** Completes the work in progress and moves clients to other nodes, within `timeoutMs`. Call before `stop`; see `drainNode`. */
   leave(timeoutMs: number): Promise<void> {
-    return drainNode(this, this.ports, timeoutMs)
+    return drainNode(this, this.deps, timeoutMs)
   }
 
   /** Ends all streams and cancels all timers. */

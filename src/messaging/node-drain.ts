@@ -17,7 +17,7 @@ export interface DrainingNode {
   readonly peers: { readonly links: { readonly isWithdrawalAcked: boolean; withdraw(): void } } | undefined
 }
 
-export interface DrainPorts {
+export interface DrainDeps {
   readonly clock: Clock
   readonly log: Logger
 }
@@ -42,8 +42,8 @@ const LINGER_MS = 500
  * After that (immediately on a standalone node), the node completes the work in progress and rejects every message that this work does not
  * need.
  */
-export function drainNode(messaging: DrainingNode, ports: DrainPorts, timeoutMs: number): Promise<void> {
-  return new Promise(resolve => new NodeDrain(messaging, ports, timeoutMs, resolve).start())
+export function drainNode(messaging: DrainingNode, deps: DrainDeps, timeoutMs: number): Promise<void> {
+  return new Promise(resolve => new NodeDrain(messaging, deps, timeoutMs, resolve).start())
 }
 
 class NodeDrain {
@@ -56,11 +56,11 @@ class NodeDrain {
 
   constructor(
     private readonly node: DrainingNode,
-    private readonly ports: DrainPorts,
+    private readonly deps: DrainDeps,
     private readonly timeoutMs: number,
     private readonly done: () => void
   ) {
-    this.#startedAtMs = ports.clock.monotonicMs()
+    this.#startedAtMs = deps.clock.monotonicMs()
     this.#work = new WorkInProgress(node.commands, node.queries, this.#startedAtMs)
   }
 
@@ -72,7 +72,7 @@ class NodeDrain {
       queries.retireHandlers()
       peers?.links.withdraw()
     } else admission.close(this.#work)
-    const timer = this.ports.clock.every(POLL_INTERVAL_MS, () => {
+    const timer = this.deps.clock.every(POLL_INTERVAL_MS, () => {
       if (this.#advance()) timer.cancel()
     })
     if (this.#advance()) timer.cancel()
@@ -81,7 +81,7 @@ class NodeDrain {
   /** Advances the drain. Returns true once the node may stop. */
   #advance(): boolean {
     const { admission, commands, queries, served } = this.node
-    const elapsedMs = this.ports.clock.monotonicMs() - this.#startedAtMs
+    const elapsedMs = this.deps.clock.monotonicMs() - this.#startedAtMs
     this.#work.refresh()
     if (served.hasPeers) this.#requestReconnects()
     if (!admission.isClosed) {
@@ -92,7 +92,7 @@ class NodeDrain {
     const graceMs = streams === 0 ? 0 : Math.min(STREAMING_GRACE_MS, this.timeoutMs)
     if (elapsedMs < (isDone ? graceMs : this.timeoutMs)) return false
     if (!isDone)
-      this.ports.log.warn({ commands: commands.inProgress, queries: queries.inProgress }, TIMEOUT_WARNING)
+      this.deps.log.warn({ commands: commands.inProgress, queries: queries.inProgress }, TIMEOUT_WARNING)
     this.done()
     return true
   }
@@ -103,7 +103,7 @@ class NodeDrain {
       this.#unusedSinceMs = undefined
       return false
     }
-    const nowMs = this.ports.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     this.#unusedSinceMs ??= nowMs
     return nowMs - this.#unusedSinceMs >= LINGER_MS
   }

@@ -33,7 +33,7 @@ export class WorkInProgress implements InFlightWork {
     return this.commands.inProgress === 0 && this.queries.inProgress === this.streams
   }
 
-  needs(clientId: string, metaData: () => MetaDataText): boolean {
+  deps(clientId: string, metaData: () => MetaDataText): boolean {
     if (this.#handling.has(clientId)) return true
     const origins = metaData()
     return ORIGIN_KEYS.some(key => this.#isInProgress(origins.get(key)))

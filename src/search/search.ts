@@ -1,5 +1,5 @@
 import { readEventContent, ServerError } from '../wire/index.js'
-import { EVENT_COLUMNS, eventCells } from './expressions/event-columns.js'
+import { EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
 import type { RowSink } from './pipeline/row.js'
 import { RowBuffer } from './pipeline/row-buffer.js'
 import { type Scope, scopeOf } from './pipeline/scope.js'
@@ -59,7 +59,7 @@ export class Search {
       this.#first.put({
         id: { key, values: [key] },
         sort: [key],
-        cells: eventCells(tags ? { ...content, tags } : content, key)
+        cells: eventColumnReader(tags ? { ...content, tags } : content, key)
       })
     } catch (error) {
       if (!(error instanceof QueryError)) throw error

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { readEventContent, ServerError } from '../wire/index.js'
 import { Compiler } from './expressions/compiler.js'
-import { type Cells, EVENT_COLUMNS, eventCells } from './expressions/event-columns.js'
+import { type ColumnReader, EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
 import { jsonPath } from './expressions/json-path.js'
 import { xmlPath } from './expressions/xml-path.js'
 import { FILTERS } from './pipeline/stages.js'
@@ -37,7 +37,7 @@ export function compileSelection({
   const matches = compileFilter(filter)
   const finders = paths.map(path => ({ payloadType: path.payloadType, find: compilePath(path) }))
   return (stored, token) => {
-    const cells = eventCells(readEventContent(stored, token), token)
+    const cells = eventColumnReader(readEventContent(stored, token), token)
     if (!orNull(() => matches(cells))) return false
     for (const { payloadType, find } of finders) {
       if (payloadType !== cells('payloadType')) continue
@@ -48,7 +48,7 @@ export function compileSelection({
   }
 }
 
-function compileFilter(filter: string): (cells: Cells) => boolean {
+function compileFilter(filter: string): (cells: ColumnReader) => boolean {
   const { stages, sinceMs } = new Parser(filter).query(0)
   if (sinceMs !== undefined)
     throw new QueryError(0, 'a filter cannot have a time window. Use a condition on timestamp instead')

@@ -8,7 +8,7 @@ import type { SegmentCheckpoint } from './segments/types.js'
 // those operations (`protectEventFiles`). Without evidence that data may be destroyed, it is quarantined instead (ADR 25).
 
 /** The justification for destroying event data. */
-export type Evidence =
+export type Justification =
   /** The file is in the staging directory of a state transfer, so it was never part of a replica. */
   | { readonly kind: 'staging' }
   /** The data lies beyond this checkpoint, and the journal has been verified to contain it. */
@@ -35,7 +35,7 @@ const unprotectedFileSystems = new WeakMap<FileSystem, FileSystem>()
 const unprotectedFiles = new WeakMap<OpenFile, OpenFile>()
 
 /** Unlinks an event file if it exists. Throws an AssertionError, and changes nothing, unless the evidence covers the operation. */
-export function unlinkEventFile(fs: FileSystem, path: string, evidence: Evidence): Promise<void> {
+export function unlinkEventFile(fs: FileSystem, path: string, evidence: Justification): Promise<void> {
   assertJustified({ kind: 'unlink', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).remove(path)
 }
@@ -44,20 +44,20 @@ export function unlinkEventFile(fs: FileSystem, path: string, evidence: Evidence
 export function replaceEventFile(
   fs: FileSystem,
   { from, path }: { readonly from: string; readonly path: string },
-  evidence: Evidence
+  evidence: Justification
 ): Promise<void> {
   assertJustified({ kind: 'replace', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).rename(from, path)
 }
 
 /** Truncates an event file to `length` bytes. Throws like `unlinkEventFile`. */
-export function truncateEventFile(file: OpenFile, length: number, evidence: Evidence): Promise<void> {
+export function truncateEventFile(file: OpenFile, length: number, evidence: Justification): Promise<void> {
   assertJustified({ kind: 'truncate', path: file.path, length }, evidence)
   return (unprotectedFiles.get(file) ?? file).truncate(length)
 }
 
 /** Returns whether the evidence justifies the operation. */
-export function isJustifiedBy(evidence: Evidence, operation: Operation): boolean {
+export function isJustifiedBy(evidence: Justification, operation: Operation): boolean {
   switch (evidence.kind) {
     case 'staging':
       return STAGING_DIRECTORY.test(basename(dirname(operation.path)))
@@ -126,7 +126,7 @@ function protectFile(file: OpenFile): OpenFile {
   return view
 }
 
-function assertJustified(operation: Operation, evidence: Evidence): void {
+function assertJustified(operation: Operation, evidence: Justification): void {
   assert(
     isJustifiedBy(evidence, operation),
     `Refusing to ${operation.kind} ${operation.path}: the evidence ${JSON.stringify(evidence)} does not cover this operation. Please report this bug`

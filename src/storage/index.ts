@@ -1,7 +1,7 @@
 export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
 export {
-  type Evidence,
+  type Justification,
   protectEventFiles,
   replaceEventFile,
   STAGING_DIRECTORY,
@@ -65,12 +65,12 @@ export {
   findUncheckpointedTransactions,
   type UncheckpointedTransactions
 } from './segments/recovery/uncheckpointed-transactions.js'
-export { type BeforeRead, findCorruption, MISSING_FILE } from './segments/repair/corruption-scan.js'
+export { type BeforeReadHook, findCorruption, MISSING_FILE } from './segments/repair/corruption-scan.js'
 export { repairRecords } from './segments/repair/partial-repair.js'
 export { LocalRecordSource, readIntactEvents } from './segments/repair/record-source.js'
 export { ForeignRecordsError } from './segments/repair/segment-assembler.js'
 export { type RebuildOptions, rebuildSegment, repairOfflineFile } from './segments/repair/segment-repair.js'
-export { SegmentViews } from './segments/repair/segment-views.js'
+export { VirtualSegments } from './segments/repair/virtual-segments.js'
 export {
   parseSegmentFileName,
   REPAIR_FILE,
@@ -82,9 +82,9 @@ export { UnreadableSegmentError } from './segments/segment-errors.js'
 export { EventDeletedError } from './segments/segment-list.js'
 export { isSameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
 export type {
-  Corrections,
   Corruption,
   CorruptSegment,
+  EventOverlay,
   EventRun,
   LostFrames,
   ManifestEntry,

@@ -1,7 +1,7 @@
 export { CrashingKeyValueStore } from './testing/crashing-key-value-store.js'
 export {
   CrashedError,
-  type Destruction,
+  type DestructiveOperation,
   FaultyFileSystem,
   type FaultyFileSystemOptions,
   type Operation

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { allows, seesContext } from '../../src/access/grants.js'
+import { allows, canViewContext } from '../../src/access/grants.js'
 import { formatGrants, mergeGrants, parseGrants } from '../../src/access/index.js'
 import type { Operation } from '../../src/wire/index.js'
 import { ROLES as ALL_ROLES } from '../../src/wire/index.js'
@@ -49,5 +49,5 @@ t.test('a role allows its own operations and denies all others', async t => {
       `${roles}: ${operation} in ${context}`
     )
   t.ok(allows(FULL_RIGHTS, 'CREATE_CONTEXT', 'x') && allows(FULL_RIGHTS, 'APPEND_EVENT', 'x'))
-  t.ok(seesContext(parseGrants(['VIEW_CONFIGURATION@_admin']), 'orders'))
+  t.ok(canViewContext(parseGrants(['VIEW_CONFIGURATION@_admin']), 'orders'))
 })

@@ -2,7 +2,7 @@ import t from 'tap'
 import { builtInFeatures } from '../../src/eventstore/assemble.js'
 import { encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
 import { defineFeature } from '../../src/eventstore/core/feature.js'
-import { FeatureSet, wire } from '../../src/eventstore/core/feature-set.js'
+import { FeatureSet, wireFeature } from '../../src/eventstore/core/feature-set.js'
 import { contextBucket } from '../../src/eventstore/core/state/keys.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
@@ -13,7 +13,7 @@ import { disk } from './transfer-pair.js'
 const BookmarkEntry = { put: 200 }
 const BookmarkKey = { bookmark: 0x7e }
 
-interface BookmarkNeeds {
+interface BookmarkDeps {
   readonly aggregates: { highestSequence(aggregateId: string): Promise<number> }
 }
 
@@ -37,7 +37,7 @@ const bookmarkFeature = defineFeature({
       list: async () => (await overlay.range(bucket, {})).map(({ suffix, value }) => `${suffix}@${value}`)
     }
   },
-  serve: (store, state, { aggregates }: BookmarkNeeds) => ({
+  serve: (store, state, { aggregates }: BookmarkDeps) => ({
     async put(aggregateId: string) {
       const body = JSON.stringify([aggregateId, await aggregates.highestSequence(aggregateId)])
       await store.propose(encodeEntry(store.header(BookmarkEntry.put), Buffer.from(body)))
@@ -46,7 +46,7 @@ const bookmarkFeature = defineFeature({
   })
 })
 
-const features = [wire(bookmarkFeature, { aggregates: aggregateFeature })]
+const features = [wireFeature(bookmarkFeature, { aggregates: aggregateFeature })]
 
 async function leaderWithBookmarks() {
   const history = new GroupHistory()
@@ -105,7 +105,10 @@ t.test('deleting a context deletes the keys of an added feature', async t => {
 t.test('rejects a feature list that is ambiguous or incomplete', async t => {
   const builtIn = builtInFeatures({ tags: TAG_LIMITS, checkSnapshotSequence: true })
   const adding = (changes: Partial<typeof bookmarkFeature>) => () =>
-    new FeatureSet([...builtIn, wire({ ...bookmarkFeature, ...changes }, { aggregates: aggregateFeature })])
+    new FeatureSet([
+      ...builtIn,
+      wireFeature({ ...bookmarkFeature, ...changes }, { aggregates: aggregateFeature })
+    ])
   t.doesNotThrow(adding({}))
   t.throws(adding({ name: 'snapshots' }), /name snapshots is used twice/)
   t.throws(adding({ name: 'segments' }), /name segments is used twice/)
@@ -116,7 +119,7 @@ t.test('rejects a feature list that is ambiguous or incomplete', async t => {
     /aggregates is a dependency of another feature, but is not in the feature list/
   )
   // @ts-expect-error The snapshot API has no `highestSequence`.
-  wire(bookmarkFeature, { aggregates: snapshotFeature })
+  wireFeature(bookmarkFeature, { aggregates: snapshotFeature })
   // @ts-expect-error A dependency is missing.
-  wire(bookmarkFeature, {})
+  wireFeature(bookmarkFeature, {})
 })

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { LabelQueue } from '../../src/eventstore/core/removal/label-queue.js'
+import { LabelCheckQueue } from '../../src/eventstore/core/removal/label-check-queue.js'
 
 t.test("runs tasks one at a time, except that a closing replica's task starts immediately", async t => {
-  const queue = new LabelQueue()
+  const queue = new LabelCheckQueue()
   const begun: number[] = []
   const ends = new Map<number, () => void>()
   for (const group of [1, 2, 3, 4])

@@ -2,7 +2,7 @@ import t from 'tap'
 import { scanFrames } from '../../src/eventstore/core/append/transaction-scan.js'
 import {
   findPlaceholderTokens,
-  type LostIdentity,
+  type LostEventIdentity,
   placeholderFrames
 } from '../../src/eventstore/core/integrity/placeholders.js'
 import { prepareChange } from '../../src/eventstore/features/transformations/event-change.js'
@@ -20,7 +20,7 @@ t.test(
     for (let seed = 1; seed <= 500; seed++) {
       const random = new SeededRandom(seed)
       const count = 1 + random.below(12)
-      const identities: LostIdentity[] = []
+      const identities: LostEventIdentity[] = []
       let length = 0
       for (let i = 0; i < count; i++) {
         if (random.below(2) === 0)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Compiler } from '../../src/search/expressions/compiler.js'
-import { EVENT_COLUMNS, eventCells } from '../../src/search/expressions/event-columns.js'
+import { EVENT_COLUMNS, eventColumnReader } from '../../src/search/expressions/event-columns.js'
 import { Search, type SearchOptions } from '../../src/search/index.js'
 import { Parser } from '../../src/search/syntax/parser.js'
 import { textOf } from '../../src/search/values/value.js'
@@ -69,7 +69,8 @@ function tableOf(query: string, step = 1): string {
 
 function eventExpression(text: string) {
   const evaluate = new Compiler(EVENT_COLUMNS).compile(new Parser(text).query(0).stages[0]!)
-  return (stored: Buffer, token: number) => evaluate(eventCells(readEventContent(stored, token), token), [])
+  return (stored: Buffer, token: number) =>
+    evaluate(eventColumnReader(readEventContent(stored, token), token), [])
 }
 
 t.test('evaluates expressions', async t => {

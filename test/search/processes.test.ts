@@ -1,7 +1,7 @@
 import { ChildProcess } from 'node:child_process'
 import t from 'tap'
 import { Evaluator } from '../../plugins/search/evaluator.js'
-import { Searches, type SearchLimits } from '../../plugins/search/searches.js'
+import { type SearchLimits, SearchManager } from '../../plugins/search/search-manager.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 const LIMITS = { concurrentMax: 2, heapBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
@@ -17,7 +17,7 @@ t.test('does not signal a process that failed to spawn, because the signal would
 
 t.test('limits process spawns per second when a client repeatedly cancels and restarts a search', async t => {
   const clock = new ManualClock()
-  const searches = new Searches(LIMITS, clock)
+  const searches = new SearchManager(LIMITS, clock)
   const beginAndCancel = () => {
     const search = { waitingRows: 0, end() {} }
     searches
@@ -36,7 +36,10 @@ t.test('limits process spawns per second when a client repeatedly cancels and re
 t.test('one caller cannot take all search slots, unless callers cannot be distinguished', async t => {
   // No process is spawned; the searches are only counted.
   t.intercept(process, 'execPath', { value: '/nowhere' })
-  const searches = new Searches({ ...LIMITS, concurrentMax: 4, concurrentPerCallerMax: 1 }, new ManualClock())
+  const searches = new SearchManager(
+    { ...LIMITS, concurrentMax: 4, concurrentPerCallerMax: 1 },
+    new ManualClock()
+  )
   const begin = (caller?: string) => {
     const search = { caller, waitingRows: 0, end() {} }
     searches.admit(search)
@@ -51,7 +54,7 @@ t.test('one caller cannot take all search slots, unless callers cannot be distin
 
 t.test('reuses an evaluator for the next search, and stops it after one idle minute', async t => {
   const clock = new ManualClock()
-  const searches = new Searches(LIMITS, clock)
+  const searches = new SearchManager(LIMITS, clock)
   const search = { waitingRows: 0, end() {} }
   const evaluator = searches.admit(search)
   searches.release(search)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import {
-  type Evidence,
   isJustifiedBy,
+  type Justification,
   protectEventFiles,
   replaceEventFile,
   truncateEventFile,
@@ -15,15 +15,19 @@ const pathOf = (token: number, directory = '/events/orders') =>
 const unlink = (path = pathOf(10)) => ({ kind: 'unlink' as const, path })
 const truncate = (length: number, path = pathOf(10)) => ({ kind: 'truncate' as const, path, length })
 const replace = { kind: 'replace' as const, path: pathOf(10) }
-const journaled = (length: number): Evidence => ({
+const journaled = (length: number): Justification => ({
   kind: 'journaled',
   checkpoint: { segment: 10, length, nextToken: 12 }
 })
-const attested = (required: number, ...nodes: string[]): Evidence => ({ kind: 'attested', nodes, required })
-const expired = (nextToken: number): Evidence => ({ kind: 'expired', nextToken, deletedBefore: 20 })
+const attested = (required: number, ...nodes: string[]): Justification => ({
+  kind: 'attested',
+  nodes,
+  required
+})
+const expired = (nextToken: number): Justification => ({ kind: 'expired', nextToken, deletedBefore: 20 })
 
 t.test('evidence permits only the operations that it justifies', async t => {
-  const cases: [string, Evidence, Parameters<typeof isJustifiedBy>[1], boolean][] = [
+  const cases: [string, Justification, Parameters<typeof isJustifiedBy>[1], boolean][] = [
     ['a staged file', { kind: 'staging' }, unlink(pathOf(10, '/events/orders/incoming-3')), true],
     ['a file of the replica is not staged', { kind: 'staging' }, unlink(), false],
     ['the tail beyond the checkpoint', journaled(500), truncate(500), true],

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import {
   type CertificateRequest,
   type IssuedCertificate,
-  issue
+  issueCertificate
 } from '../../plugins/tls/certificates/issue.js'
 
 const DAY_MS = 24 * 60 * 60_000
@@ -16,7 +16,7 @@ export class TestAuthority {
     readonly directory: string,
     readonly name = 'ca'
   ) {
-    this.issued = issue({
+    this.issued = issueCertificate({
       name: `Authority ${name}`,
       hosts: [],
       use: 'authority',
@@ -38,7 +38,7 @@ export class TestAuthority {
       days: 100,
       nowMs: Date.now()
     }
-    return issue({ ...request, ...changes } as CertificateRequest, this.issued)
+    return issueCertificate({ ...request, ...changes } as CertificateRequest, this.issued)
   }
 
   /** Issues a certificate and writes it as `name.pem` and `name.key`. */

@@ -1,5 +1,5 @@
 import { HealthEvaluator } from '../../src/cluster/health/evaluator.js'
-import type { ClusterFacts, MemberState } from '../../src/cluster/health/facts.js'
+import type { ClusterObservation, MemberState } from '../../src/cluster/health/observation.js'
 import type {
   Administration,
   ContextDescription,
@@ -247,7 +247,7 @@ export class MemoryAdministration implements Administration {
     return this.#evaluator.evaluate(this.#facts(), this.clock.now(), isVisible)
   }
 
-  #facts(): ClusterFacts {
+  #facts(): ClusterObservation {
     const nodes = this.nodes().map(node => ({ ...node, isEmpty: false }))
     const stateOf = (name: string): MemberState => {
       const { isAnswering = true, behindMs = 0 } = this.#lags.get(name) ?? {}

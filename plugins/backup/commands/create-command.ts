@@ -8,7 +8,7 @@ import type {
   BackupStatus
 } from '../backup-status.js'
 import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
-import { describeContext, lines } from './output.js'
+import { describeContext, joinLines } from './output.js'
 
 const POLL_MS = 250
 /** Generous, because a backup puts the disk under load and can slow down responses. */
@@ -40,7 +40,7 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
     if (failed?.folder === folder) throw new Error(`${failed.reason}. ${ADVICE}`)
     if (last?.folder !== folder) throw new Error(`The node is no longer writing ${folder}. ${ADVICE}`)
     for (const warning of last.warnings) warn(warning)
-    const text = lines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
+    const text = joinLines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
     return { text, exitCode: gapsOf(last).length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
   }
 }

@@ -2,7 +2,7 @@ import { type Gap, gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 
 /** Joins lines of output, terminating each with a newline. */
-export function lines(texts: readonly string[]): string {
+export function joinLines(texts: readonly string[]): string {
   return texts.map(text => `${text}\n`).join('')
 }
 
@@ -23,7 +23,7 @@ export function describeContext(
 }
 
 /** Returns the warnings of a backup, plus a notice if the backup is not current or if that is unknown. */
-export function describeCurrency(manifest: Manifest): string[] {
+export function stalenessWarnings(manifest: Manifest): string[] {
   if (gapsOf(manifest).length > 0)
     return [
       'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. If possible, use a current backup from another node.',

@@ -18,7 +18,7 @@ import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
 import { corruptBackupError, type RestoreTarget } from '../restored-files.js'
 import { openBackup } from '../verify.js'
-import { describeBackup, describeContext, describeCurrency, lines } from './output.js'
+import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
 /** Loads the configuration and plugins of the node in the working directory, with `properties` as overrides. Does not start the plugins. */
 export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
@@ -46,7 +46,7 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
       const stores = await restoreIntoCluster(options)
       const node = describeNode(kernel.settings)
       const server = urlOf(node, kernel.settings)
-      return lines([
+      return joinLines([
         ...describeRestored(manifest, names),
         'The files are restored. With the node running, create the contexts:',
         ...stores.map(
@@ -66,7 +66,7 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
   } finally {
     await kernel.stop()
   }
-  return lines([...describeRestored(manifest, names), ...nextSteps(manifest)])
+  return joinLines([...describeRestored(manifest, names), ...nextSteps(manifest)])
 }
 
 function restoreTarget(settings: Settings): RestoreTarget {
@@ -131,7 +131,7 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
         describeContext(name, checkpoint.segments.nextToken - 1, gaps, names.get(name)),
         ...readers.map(reader => `    was being read by ${reader}`)
       ]),
-    ...describeCurrency(manifest),
+    ...stalenessWarnings(manifest),
     ...new BackedUpMetadata(manifest.admin).state.contexts
       .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY in metaData)
       .map(

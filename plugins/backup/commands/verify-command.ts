@@ -1,7 +1,7 @@
 import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
 import { gapsOf, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { openBackup, verifyContextFiles } from '../verify.js'
-import { describeBackup, describeContext, describeCurrency, lines } from './output.js'
+import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
 /**
  * Implements `myelin backup verify`. Returns a description of an intact backup, with exit code 0 if it is current and 3 otherwise. If the
@@ -23,10 +23,10 @@ export async function verifyCommand(
       report.push(describeContext(name, checkpoint.segments.nextToken - 1, gaps))
     } else report.push(`  ${name}: CORRUPT`, ...fileProblems.map(problem => `    ${problem}`))
   }
-  report.push(...describeCurrency(manifest))
+  report.push(...stalenessWarnings(manifest))
   if (problems.length === 0 && intact.length === manifest.contexts.length)
     return {
-      text: lines([...report, 'All files are intact.']),
+      text: joinLines([...report, 'All files are intact.']),
       exitCode: gaps.length > 0 ? NOT_CURRENT_EXIT_CODE : 0
     }
   const usable =

@@ -16,11 +16,11 @@ import {
 } from '../../../src/storage/index.js'
 import {
   hasSymbolicLink,
-  type Pause,
   readChunks,
   removeSymbolicLinks,
   removeTree,
   sha256OfChunks,
+  type ThrottleHook,
   throttled,
   writeFile
 } from '../files.js'
@@ -50,7 +50,7 @@ export interface BackupWriterOptions {
   readonly takenAtMs: number
   /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
   readonly storedOnly: boolean
-  readonly pause: Pause
+  readonly pause: ThrottleHook
   /** The backup fails rather than leave less free space than this. */
   readonly freeBytesMin: number
   /** Counters that the writer updates as it goes. */

@@ -4,7 +4,7 @@ import { BACKUP_SUFFIX, findPlaceholderTokens } from '../../../src/eventstore/in
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, RetainedBackup } from '../backup-status.js'
-import { type Pause, readChunks, sha256OfChunks, throttled } from '../files.js'
+import { readChunks, sha256OfChunks, type ThrottleHook, throttled } from '../files.js'
 import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../manifest.js'
 import { verifyContextFiles } from '../verify.js'
 import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
@@ -26,7 +26,7 @@ export async function prune(
   fs: FileSystem,
   created: Backup,
   policy: PrunePolicy,
-  pause: Pause
+  pause: ThrottleHook
 ): Promise<PruneResult> {
   const { owner } = created.manifest
   const { complete, interrupted } = await listEarlierBackups(fs, created.directory, owner)
@@ -102,7 +102,7 @@ class FileReplicaChecks implements ReplicaChecks {
   constructor(
     private readonly fs: FileSystem,
     created: Backup,
-    private readonly pause: Pause
+    private readonly pause: ThrottleHook
   ) {
     this.#isIntact = new Map(created.manifest.contexts.map(context => [context, true]))
   }

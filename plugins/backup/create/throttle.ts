@@ -1,5 +1,5 @@
 import { type Clock, Throttle } from '../../../src/kernel/index.js'
-import type { Pause } from '../files.js'
+import type { ThrottleHook } from '../files.js'
 
 export interface ThrottleOptions {
   /** Percentage of the time that a backup may use on a busy node (`myelin.backup.time-percent`). */
@@ -17,7 +17,7 @@ const PAUSE_MS_MAX = 2000
 const BUSY_UTILIZATION = 0.4
 
 /** Returns a `Pause` that limits a backup to `timePercent` of the time on a busy node, and barely slows it on an idle one. */
-export function throttle(options: ThrottleOptions, signal: AbortSignal): Pause {
+export function throttle(options: ThrottleOptions, signal: AbortSignal): ThrottleHook {
   const { timePercent, clock, measureUtilization } = options
   let load = 1
   const costMs = (workedMs: number) => Math.max(workedMs * (100 / timePercent - 1) * load, PAUSE_MS_MIN)

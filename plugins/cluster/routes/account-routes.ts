@@ -4,7 +4,7 @@ import {
   formatGrants,
   mergeGrants,
   parseGrants,
-  requireOtherAccount,
+  rejectOwnAccountChange,
   requireRemainingAdministrator
 } from '../../../src/access/index.js'
 import {
@@ -129,7 +129,7 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       responses: { 200: { description: 'The user was saved' } },
       errors: SAVE_ERRORS,
       async handle({ body: { userName: name, password, roles = [] }, rights }) {
-        requireOtherAccount(rights.identity, name)
+        rejectOwnAccountChange(rights.identity, name)
         await access.saveUser({ name, password: password || undefined, grants: parseGrants(roles) })
         return {}
       }
@@ -144,7 +144,7 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       responses: { 200: { description: 'The user was deleted' } },
       errors: CHANGE_ERRORS,
       async handle({ params: { name }, rights }) {
-        requireOtherAccount(rights.identity, name)
+        rejectOwnAccountChange(rights.identity, name)
         await access.deleteUser(name)
         return {}
       }

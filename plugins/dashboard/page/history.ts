@@ -29,7 +29,7 @@ export const samples = signal<readonly Sample[]>([])
 /** Adds a state to the history that the dashboard shows. The server keeps no history, so it does no work while no dashboard is open. */
 export function recordHistory(state: State): void {
   const { connections, contexts, nowMs } = state
-  const silent = silentNodes(state)
+  const silent = unresponsiveNodes(state)
   const present = new Map<string, Application>()
   for (const connection of connections) {
     const name = connection.application
@@ -58,7 +58,7 @@ export function recordHistory(state: State): void {
 }
 
 /** Returns the nodes that did not respond, whose applications and stats are therefore missing from `state`. */
-export function silentNodes({ nodes }: State): string[] {
+export function unresponsiveNodes({ nodes }: State): string[] {
   return nodes.filter(node => node.process === undefined).map(node => node.name)
 }
 

@@ -1,16 +1,16 @@
 import { batch, effect, type ReadonlySignal, signal } from '@preact/signals'
 import type { State } from '../state.js'
 import { recordHistory } from './history.js'
-import { events, read } from './server.js'
+import { fetchJson, readServerEvents } from './server.js'
 
 const POLL_MS = 5000
 /** How long to wait for data. A hung node or a buffering proxy leaves a stream open but silent. */
 const SILENCE_MS_MAX = 5000
 
 /** The latest state, or undefined until the first one arrives. */
-export const current = signal<State | undefined>(undefined)
+export const liveState = signal<State | undefined>(undefined)
 /** The error that has made the state stale, or undefined while the node is responding. */
-export const failure = signal<string | undefined>(undefined)
+export const connectionError = signal<string | undefined>(undefined)
 
 export const isHidden = signal(document.hidden)
 document.addEventListener('visibilitychange', () => {
@@ -38,7 +38,7 @@ async function stream(query: string, stopped: AbortSignal): Promise<void> {
   const silent = new AbortController()
   const watch = () => setTimeout(() => silent.abort(), SILENCE_MS_MAX)
   let timer = watch()
-  for await (const { data } of events(
+  for await (const { data } of readServerEvents(
     `internal/dashboard/stream${query}`,
     AbortSignal.any([stopped, silent.signal])
   )) {
@@ -51,16 +51,16 @@ async function stream(query: string, stopped: AbortSignal): Promise<void> {
 async function poll(query: string, stopped: AbortSignal): Promise<void> {
   try {
     const signal = AbortSignal.any([stopped, AbortSignal.timeout(SILENCE_MS_MAX)])
-    show(await read(`internal/dashboard/state${query}`, signal))
+    show(await fetchJson(`internal/dashboard/state${query}`, signal))
   } catch (error) {
-    if (!stopped.aborted) failure.value = (error as Error).message
+    if (!stopped.aborted) connectionError.value = (error as Error).message
   }
 }
 
 function show(state: State): void {
   batch(() => {
     recordHistory(state)
-    current.value = state
-    failure.value = undefined
+    liveState.value = state
+    connectionError.value = undefined
   })
 }

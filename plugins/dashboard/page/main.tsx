@@ -9,7 +9,7 @@ import { NotFound } from './components/layout.js'
 import { Time, TimeFormatSelect } from './components/time.js'
 import { Events } from './events/events.js'
 import { Search } from './events/search.js'
-import { current, failure, subscribeToState } from './live.js'
+import { connectionError, liveState, subscribeToState } from './live.js'
 import { link, route } from './route.js'
 import { Applications } from './views/applications.js'
 import { Contexts } from './views/contexts.js'
@@ -48,7 +48,7 @@ subscribeToState(computed(() => shown.value?.hasDetails === true))
 render(<App />, document.getElementById('app')!)
 
 function App() {
-  const state = current.value
+  const state = liveState.value
   const view = shown.value
   const title = [route.value.parameters.name, view?.title, state?.node, 'Myelin'].filter(Boolean).join(' – ')
   useEffect(() => {
@@ -61,10 +61,10 @@ function App() {
   if (state === undefined)
     return (
       <main>
-        <p role="status">{failure.value ?? 'Loading…'}</p>
+        <p role="status">{connectionError.value ?? 'Loading…'}</p>
       </main>
     )
-  const isStale = failure.value !== undefined
+  const isStale = connectionError.value !== undefined
   return (
     <>
       <Header state={state} isStale={isStale} />

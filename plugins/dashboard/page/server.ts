@@ -10,19 +10,22 @@ export function url(strings: TemplateStringsArray, ...values: readonly (string |
   return String.raw({ raw: strings }, ...values.map(encodeURIComponent))
 }
 
-export async function read<T>(path: string, signal: AbortSignal): Promise<T> {
+export async function fetchJson<T>(path: string, signal: AbortSignal): Promise<T> {
   return (await send(path, { signal })).json()
 }
 
 /** Sends a request that changes something. Resolves with the server's message, or rejects with its error message. */
-export async function change<Body>(method: string, path: string, json?: Body): Promise<string> {
+export async function sendChange<Body>(method: string, path: string, json?: Body): Promise<string> {
   const body = json === undefined ? null : JSON.stringify(json)
   const response = await send(path, { method, body, signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })
   return messageOf(await response.text())
 }
 
 /** Reads server-sent events. `EventSource` is unsuitable: it hides why a request was rejected, and would restart a finished search. */
-export async function* events(path: string, signal: AbortSignal): AsyncGenerator<EventSourceMessage> {
+export async function* readServerEvents(
+  path: string,
+  signal: AbortSignal
+): AsyncGenerator<EventSourceMessage> {
   const { body } = await send(path, { signal })
   const reader = body!
     .pipeThrough(new TextDecoderStream())
@@ -36,7 +39,7 @@ export function useJson<T>(path: string, version?: unknown): { value?: T; error?
   const [result, setResult] = useState<{ value?: T; error?: string }>({})
   useEffect(() => {
     const controller = new AbortController()
-    read<T>(path, controller.signal).then(
+    fetchJson<T>(path, controller.signal).then(
       value => setResult({ value }),
       (error: Error) => controller.signal.aborted || setResult({ error: error.message })
     )

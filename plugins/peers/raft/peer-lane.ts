@@ -6,7 +6,7 @@ import {
   type OpenedFrame,
   type Welcome
 } from '../../../src/peers/index.js'
-import type { LossKind } from '../sockets/peer-connection.js'
+import type { DisconnectKind } from '../sockets/peer-connection.js'
 import {
   type ConnectionState,
   ReconnectingConnection,
@@ -23,7 +23,7 @@ export interface LaneOptions extends ReconnectOptions {
 export interface LaneEvents {
   onOpen(welcome: Welcome): void
   /** Called when the connection was lost or could not be established. Queued messages have been dropped. */
-  onLost(kind: LossKind, reason: string | undefined): void
+  onLost(kind: DisconnectKind, reason: string | undefined): void
   /** Called when the queue has drained. */
   onDrained(): void
   /** Called when the peer does not host the members in `gone` or, if none are listed, is not the node that was called. */

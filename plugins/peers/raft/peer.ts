@@ -1,7 +1,7 @@
 import { type GroupMessage, MessageType, type TransportReceiver } from '../../../src/consensus/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { type GoneNotice, Lane, type Welcome } from '../../../src/peers/index.js'
-import type { LossKind } from '../sockets/peer-connection.js'
+import type { DisconnectKind } from '../sockets/peer-connection.js'
 import { type LaneOptions, PeerLane } from './peer-lane.js'
 
 export interface PeerOptions extends Omit<LaneOptions, 'lane' | 'queuesWhileDown'> {
@@ -105,7 +105,7 @@ export class Peer {
     this.#isEndReported = false
   }
 
-  #onLost(kind: LossKind, reason: string | undefined): void {
+  #onLost(kind: DisconnectKind, reason: string | undefined): void {
     const { target, log, onChange } = this.options
     onChange()
     if (!this.#isDown) {

@@ -25,7 +25,7 @@ export interface TargetAddress extends PeerAddress {
  * - `silent`: the peer did not respond in time.
  * - `unreachable`: no connection could be established.
  */
-export type LossKind = 'refused' | 'reset' | 'silent' | 'unreachable'
+export type DisconnectKind = 'refused' | 'reset' | 'silent' | 'unreachable'
 
 export interface ConnectionOptions {
   readonly clock: Clock
@@ -42,7 +42,7 @@ export interface ConnectionEvents {
   /** Called when the connection is writable again after `write` returned false. */
   onDrain(): void
   /** Called once when the connection has closed, regardless of which side closed it, with an explanation if one is available. */
-  onLost(kind: LossKind, reason: string | undefined): void
+  onLost(kind: DisconnectKind, reason: string | undefined): void
 }
 
 /** An outbound connection to a peer. It performs the handshake, sends keepalive pings, and classifies failures. */
@@ -52,7 +52,7 @@ export class PeerConnection {
   readonly #connectTimer: Timer
   readonly #pingTimer: Timer | undefined
   #pongTimer: Timer | undefined
-  #loss: LossKind | undefined
+  #loss: DisconnectKind | undefined
   #reason: string | undefined
   #isConnected = false
   #handshake: OutboundHandshake | undefined
@@ -145,7 +145,7 @@ export class PeerConnection {
     })
   }
 
-  #giveUp(kind: LossKind, reason?: string): void {
+  #giveUp(kind: DisconnectKind, reason?: string): void {
     this.#loss ??= kind
     this.#reason ??= reason
     this.frames.destroy()
@@ -161,7 +161,7 @@ export class PeerConnection {
   }
 
   /** Returns a hint if the failure looks like a TLS mismatch, because a TLS port closes a plaintext connection without a reply. */
-  #tlsHint(kind: LossKind): string | undefined {
+  #tlsHint(kind: DisconnectKind): string | undefined {
     const isSilentEnd = kind === 'reset' && this.#isConnected && this.frames.bytesRead === 0
     if (!isSilentEnd || this.options.openSocket !== undefined) return undefined
     return 'the peer closed the connection without responding. If it uses TLS, set axoniq.axonserver.ssl.enabled on this node too'
@@ -172,7 +172,7 @@ function plainSocket({ host, port }: TargetAddress): Socket {
   return connect({ host, port, lookup: lookupHost, noDelay: true })
 }
 
-function classifyLoss(error: NodeJS.ErrnoException | undefined): LossKind {
+function classifyLoss(error: NodeJS.ErrnoException | undefined): DisconnectKind {
   switch (error?.code) {
     case 'ECONNREFUSED':
       return 'refused'

@@ -9,7 +9,7 @@ import {
 import type { LocalIdentity } from './identity.js'
 import {
   type ConnectionOptions,
-  type LossKind,
+  type DisconnectKind,
   PeerConnection,
   type TargetAddress
 } from './peer-connection.js'
@@ -44,7 +44,7 @@ export interface ReconnectEvents {
   /** Called when the connection is writable again after a write returned false. */
   onDrain(): void
   /** Called when the connection was lost or could not be established, with an explanation if one is available. */
-  onLost(kind: LossKind, reason: string | undefined): void
+  onLost(kind: DisconnectKind, reason: string | undefined): void
 }
 
 export type ConnectionState = 'idle' | 'connecting' | 'open' | 'waiting' | 'closed'
@@ -141,7 +141,7 @@ export class ReconnectingConnection {
     this.events.onOpen(decodeWelcome(frame.body))
   }
 
-  #onLost(connection: PeerConnection, kind: LossKind, reason: string | undefined): void {
+  #onLost(connection: PeerConnection, kind: DisconnectKind, reason: string | undefined): void {
     if (connection !== this.#connection) return
     this.#connection = undefined
     if (this.#state === 'closed') return

@@ -27,7 +27,10 @@ const DNS_NAME = 2
 const IP_ADDRESS = 7
 
 /** Issues an X.509 v3 certificate with all the extensions that strict clients require. It is self-signed if `authority` is omitted. */
-export function issue(request: CertificateRequest, authority?: IssuedCertificate): IssuedCertificate {
+export function issueCertificate(
+  request: CertificateRequest,
+  authority?: IssuedCertificate
+): IssuedCertificate {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', {
     modulusLength: KEY_BITS,
     publicKeyEncoding: { type: 'spki', format: 'pem' },

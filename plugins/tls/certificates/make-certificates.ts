@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { canonicalHost, reasonOf } from '../../../src/kernel/index.js'
-import { type IssuedCertificate, issue } from './issue.js'
+import { type IssuedCertificate, issueCertificate } from './issue.js'
 
 export interface CertificatesRequest {
   readonly directory: string
@@ -39,11 +39,17 @@ export function makeCertificates(request: CertificatesRequest): CreatedCertifica
   const known = readAuthority(authorityFiles)
   const authority =
     known ??
-    issue({ name: 'Myelin development CA', hosts: [], use: 'authority', days: AUTHORITY_DAYS, nowMs })
+    issueCertificate({
+      name: 'Myelin development CA',
+      hosts: [],
+      use: 'authority',
+      days: AUTHORITY_DAYS,
+      nowMs
+    })
   if (known === undefined) write(authorityFiles, authority)
   const make = (name: string, hosts: readonly string[], use: 'node' | 'client'): CreatedCertificate => {
     const files = filesOf(directory, name)
-    write(files, issue({ name, hosts, use, days, nowMs }, authority))
+    write(files, issueCertificate({ name, hosts, use, days, nowMs }, authority))
     return { name, ...files }
   }
   return {

@@ -1,5 +1,5 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
-import { type NamedFile, UnusableFileError } from './named-file.js'
+import { type ConfiguredFile, UnusableFileError } from './configured-file.js'
 import { subjectOf } from './names.js'
 
 /** A private key and its certificate chain, with the leaf certificate first. */
@@ -9,12 +9,12 @@ export interface KeyPair {
 }
 
 /** Whether a certificate is used only for incoming connections, or also as a client certificate towards other nodes. */
-export type Purpose = 'server' | 'server and client'
+export type CertificatePurpose = 'server' | 'server and client'
 
 interface Origin {
-  readonly chainFile: NamedFile
-  readonly keyFile: NamedFile
-  readonly purpose: Purpose
+  readonly chainFile: ConfiguredFile
+  readonly keyFile: ConfiguredFile
+  readonly purpose: CertificatePurpose
   readonly nowMs: number
 }
 
@@ -23,7 +23,7 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const ANY_USAGE = '2.5.29.37.0'
 
 /** Throws `UnusableFileError` if every peer would reject the certificate, so that the operator finds out immediately. */
-export function checkPair({ key, chain }: KeyPair, origin: Origin): void {
+export function checkKeyPair({ key, chain }: KeyPair, origin: Origin): void {
   const own = chain[0]!
   checkKey(key, chain, origin)
   checkDates(own, origin)
@@ -52,7 +52,7 @@ function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile
 }
 
 /** If only the internal port's chain is configured, the shared key is used. The operator may have forgotten to set the internal key. */
-function internalKeyHint(chainFile: NamedFile, keyFile: NamedFile): string {
+function internalKeyHint(chainFile: ConfiguredFile, keyFile: ConfiguredFile): string {
   const isForgotten = chainFile.property.includes('internal') && !keyFile.property.includes('internal')
   return isForgotten
     ? '; set axoniq.axonserver.ssl.internal-private-key-file if it differs from the shared key'

@@ -1,10 +1,10 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import type { pkcs12 } from 'node-forge'
 import { reasonOf } from '../../../src/kernel/index.js'
+import { type ConfiguredFile, UnusableFileError } from './configured-file.js'
 import type { KeyPair } from './key-pair.js'
-import { type NamedFile, UnusableFileError } from './named-file.js'
 
-export interface KeyStoreFile extends NamedFile {
+export interface KeyStoreFile extends ConfiguredFile {
   readonly password: string
   /** The alias of the key. If undefined, the first key is used. */
   readonly alias: string | undefined

@@ -2,9 +2,9 @@ import type { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { reasonOf } from '../../../src/kernel/index.js'
 import type { KeyPairFiles, PortConfig } from '../port-config.js'
-import { checkPair, expiryMs, formatDate, type KeyPair } from './key-pair.js'
+import { type ConfiguredFile, readConfiguredFile, UnusableFileError } from './configured-file.js'
+import { checkKeyPair, expiryMs, formatDate, type KeyPair } from './key-pair.js'
 import { openKeyStore } from './key-store.js'
-import { type NamedFile, readNamedFile, UnusableFileError } from './named-file.js'
 import { issuerOf, matchesHost, namesOf, subjectOf } from './names.js'
 import { pemCertificates, pemKey } from './pem.js'
 
@@ -23,14 +23,14 @@ export interface TlsMaterial {
   readonly warnings: readonly string[]
 }
 
-export type FileContents = ReadonlyMap<NamedFile, Buffer>
+export type FileContents = ReadonlyMap<ConfiguredFile, Buffer>
 
 /** Reads a port's files sequentially, so that the error always names the first unusable one. */
 export async function readFiles({ pair, trust }: PortConfig): Promise<FileContents> {
   const own = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store]
-  const contents = new Map<NamedFile, Buffer>()
+  const contents = new Map<ConfiguredFile, Buffer>()
   for (const file of trust === undefined ? own : [...own, trust])
-    contents.set(file, await readNamedFile(file))
+    contents.set(file, await readConfiguredFile(file))
   return contents
 }
 
@@ -44,7 +44,7 @@ export async function parseMaterial(
   const { warnings, ...policy } = config.policy
   const [chainFile, keyFile] = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store, pair.store]
   const opened = await openPair(pair, files)
-  checkPair(opened, { chainFile, keyFile, purpose, nowMs })
+  checkKeyPair(opened, { chainFile, keyFile, purpose, nowMs })
   const authorities = trustOf(config, files, nowMs)
   const context: SecureContextOptions = {
     key: opened.key.export({ type: 'pkcs8', format: 'pem' }),
@@ -90,7 +90,7 @@ function trustOf(
 }
 
 /** Throws if OpenSSL rejects the certificate, for example because its key is too short. */
-function secureContext(context: SecureContextOptions, chainFile: NamedFile): SecureContext {
+function secureContext(context: SecureContextOptions, chainFile: ConfiguredFile): SecureContext {
   try {
     return createSecureContext(context)
   } catch (error) {

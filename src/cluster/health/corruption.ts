@@ -1,7 +1,7 @@
 import { formatRanges, joinRanges, subtractRanges } from '../../eventstore/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
-import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
+import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
 import { type FindingText, findNode, nodeUrl } from './phrases.js'
 
 /** The remaining redundancy of a context's corrupt events. */
@@ -19,7 +19,7 @@ export interface IntactReplicaCount {
 const MANUAL = 'see docs/how-to/repair-corruption.md'
 
 /** Counts the intact replicas of a context's corrupt events. Returns undefined if no replica is known to be corrupt. */
-export function countIntactReplicas({ members }: ContextFacts): IntactReplicaCount | undefined {
+export function countIntactReplicas({ members }: ContextObservation): IntactReplicaCount | undefined {
   const replicas = members.filter(isReplica)
   const affected = replicas.filter(({ corrupt }) => corrupt !== undefined)
   if (affected.length === 0) return undefined
@@ -43,7 +43,7 @@ export function countIntactReplicas({ members }: ContextFacts): IntactReplicaCou
 }
 
 /** Describes a `corruptEvents` or `eventsUnreadable` finding, which always concerns a single context. */
-export function describeCorruption(name: string, facts: ClusterFacts): FindingText {
+export function describeCorruption(name: string, facts: ClusterObservation): FindingText {
   const context = facts.contexts.find(({ context }) => context === name)!
   const { nodes, intact, ranges, desired } = countIntactReplicas(context)!
   const events = `${ranges.length === 1 && ranges[0]![1] - ranges[0]![0] === 1 ? 'Event' : 'Events'} ${formatRanges(ranges)} of ${name}`
@@ -92,25 +92,25 @@ export function describeCorruption(name: string, facts: ClusterFacts): FindingTe
  * Advises replacing a closed replica that cannot be repaired. It does not follow the log, so it may be waiting for content that the other
  * members have since transformed or deleted.
  */
-function replacementAdvice({ context, leader, members }: ContextFacts): string {
+function replacementAdvice({ context, leader, members }: ContextObservation): string {
   const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)
   if (stuck === undefined || leader === null) return ''
   const target = `-c ${context} -n ${stuck.node}`
   return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the others have transformed or deleted these events. In that case, replace the replica: myelin delete-node-from-context ${target}, then myelin add-node-to-context ${target} -r ${stuck.role}`
 }
 
-function describeSupply({ node, corrupt }: MemberFacts, unreadable: readonly TokenRange[]): string {
+function describeSupply({ node, corrupt }: MemberObservation, unreadable: readonly TokenRange[]): string {
   const { folders, ranges } = corrupt!.supply!
   const lacking = subtractRanges(unreadable, ranges)
   const has = `Tokens ${formatRanges(ranges)} are available in ${formatList(folders)} on ${node}`
   return `${has}${lacking.length > 0 ? `; ${formatRanges(lacking)} are not` : ''}. Leave those files in place, because --accept-loss recovers the events from them`
 }
 
-function isReplica({ role }: MemberFacts): boolean {
+function isReplica({ role }: MemberObservation): boolean {
   return role !== 'MESSAGING_ONLY'
 }
 
 /** Returns whether a replica can serve as a repair source. This includes a replica that is closed because of corruption. */
-function canBeRead({ state, corrupt }: MemberFacts): boolean {
+function canBeRead({ state, corrupt }: MemberObservation): boolean {
   return corrupt !== undefined || state === 'healthy' || state === 'lagging' || state === 'diskFull'
 }

@@ -1,4 +1,4 @@
-import type { ClusterFacts } from './facts.js'
+import type { ClusterObservation } from './observation.js'
 import type { FindingSubject } from './phrases.js'
 import { findProblems, isCorruption, type Problem } from './problems.js'
 import type { HealthReport } from './report.js'
@@ -11,7 +11,7 @@ export class HealthEvaluator {
 
   /** Returns the health report. It mentions only the contexts that `isVisible` accepts. */
   evaluate(
-    facts: ClusterFacts,
+    facts: ClusterObservation,
     nowMs: number,
     isVisible: (context: string) => boolean = () => true
   ): HealthReport {
@@ -33,7 +33,7 @@ function keyOf({ kind, severity, context, nodes }: Problem): string {
 /** Builds the report, merging problems that have the same cause in several contexts into one finding. */
 function buildReport(
   problems: readonly Problem[],
-  facts: ClusterFacts,
+  facts: ClusterObservation,
   sinceOf: (problem: Problem) => number
 ): HealthReport {
   const byCause = new Map<string, Problem[]>()

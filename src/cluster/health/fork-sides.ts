@@ -1,4 +1,4 @@
-import type { ContextFacts, ForkFacts } from './facts.js'
+import type { ContextObservation, ForkObservation } from './observation.js'
 
 /** One side of a fork: the members that are known to share a history. */
 export interface ForkSide {
@@ -10,7 +10,7 @@ export interface ForkSide {
 /** The two sides of a forked context. */
 export interface ForkSides {
   /** The reported forks, sorted by node so that all nodes give the same advice. Never empty. */
-  readonly forks: readonly ForkFacts[]
+  readonly forks: readonly ForkObservation[]
   /** The nodes whose replicas stopped over a history that their peer no longer has. The sides are meaningless until these nodes restart. */
   readonly outdated: readonly string[]
   /** The side of the node that reported the first fork. */
@@ -20,7 +20,7 @@ export interface ForkSides {
 }
 
 /** Partitions a context's members by the forks that they report, assuming two histories. Returns undefined if no fork is reported. */
-export function findForkSides(facts: ContextFacts): ForkSides | undefined {
+export function findForkSides(facts: ContextObservation): ForkSides | undefined {
   const { forks: reported = [], members, leader, primaries } = facts
   const forks = reported
     .filter(({ kind }) => kind !== 'rolledBack')

@@ -1,13 +1,13 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
-import type { ClusterFacts, ContextFacts, ForkFacts } from './facts.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
+import type { ClusterObservation, ContextObservation, ForkObservation } from './observation.js'
 import {
-  describeBlocked,
   type FindingSubject,
   type FindingText,
   findContexts,
   nodeUrl,
+  outageTitle,
   registerCommand
 } from './phrases.js'
 import { areWritesBlocked } from './problems.js'
@@ -17,7 +17,7 @@ const FORKED_HISTORY = 'see docs/how-to/resolve-a-forked-history.md'
 const HEADS_MAX = 3
 
 /** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
-export function describeFork(subject: FindingSubject, facts: ClusterFacts): FindingText {
+export function describeFork(subject: FindingSubject, facts: ClusterObservation): FindingText {
   const contexts = findContexts(subject.contexts, facts)
   const { forks, outdated, own, other } = findForkSides(contexts[0]!)!
   if (outdated.length > 0) {
@@ -55,15 +55,15 @@ export function describeFork(subject: FindingSubject, facts: ClusterFacts): Find
   }
 }
 
-function forkTitle(contexts: readonly ContextFacts[], predicate: string): string {
-  const namesOf = (some: readonly ContextFacts[]) => some.map(({ context }) => context)
+function forkTitle(contexts: readonly ContextObservation[], predicate: string): string {
+  const namesOf = (some: readonly ContextObservation[]) => some.map(({ context }) => context)
   const blocked = namesOf(contexts.filter(areWritesBlocked))
   const history = `history of ${formatList(namesOf(contexts))} ${predicate}`
-  return blocked.length === 0 ? `The ${history}` : `${describeBlocked(blocked)}: the ${history}`
+  return blocked.length === 0 ? `The ${history}` : `${outageTitle(blocked)}: the ${history}`
 }
 
 /** Describes the steps that leave all members with the history of `winner`. */
-function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterFacts): string {
+function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservation): string {
   const goal = `To keep the history on ${formatList(winner.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
   // An unreachable node may have been wiped, in which case the other side has the only replicas.
@@ -90,13 +90,16 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterFacts): st
   return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
 }
 
-function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFacts): boolean {
+function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextObservation): boolean {
   const count = members.filter(({ node, role }) => role === 'PRIMARY' && nodes.includes(node)).length
   return count > 0 && 2 * count >= primaries
 }
 
 /** Describes a `replicaRolledBack` finding: a node has lost entries that it had acknowledged, but the group still has them. */
-export function describeRollback({ nodes, contexts }: FindingSubject, facts: ClusterFacts): FindingText {
+export function describeRollback(
+  { nodes, contexts }: FindingSubject,
+  facts: ClusterObservation
+): FindingText {
   const node = nodes[0]!
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
@@ -108,7 +111,7 @@ export function describeRollback({ nodes, contexts }: FindingSubject, facts: Clu
 /** Describes a `stateDiffers` finding: a node's applied state differs from the leader's, although their logs are identical. */
 export function describeStateDivergence(
   { nodes, contexts }: FindingSubject,
-  facts: ClusterFacts
+  facts: ClusterObservation
 ): FindingText {
   const [node] = nodes
   const positions = findContexts(contexts, facts)
@@ -125,14 +128,14 @@ export function describeStateDivergence(
   }
 }
 
-function forksOf(node: string, contexts: readonly string[], facts: ClusterFacts) {
+function forksOf(node: string, contexts: readonly string[], facts: ClusterObservation) {
   return findContexts(contexts, facts).map(({ context, forks }) => ({
     context,
     ...forks!.find(fork => fork.node === node)!
   }))
 }
 
-function describeHeads(forks: readonly (ForkFacts & { readonly context: string })[]): string {
+function describeHeads(forks: readonly (ForkObservation & { readonly context: string })[]): string {
   const at = ({ index, term }: LogHead) => `${index} (term ${term})`
   return forks
     .slice(0, HEADS_MAX)

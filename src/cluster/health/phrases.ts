@@ -1,7 +1,7 @@
 import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { DEFAULT_INTERNAL_PORT, type NodeInfo } from '../metadata/node-info.js'
-import type { ClusterFacts, ContextFacts, NodeFacts } from './facts.js'
+import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import type { Finding } from './report.js'
 
 /** The operator-facing text of a finding. */
@@ -16,7 +16,7 @@ export interface FindingSubject extends Pick<Finding, 'kind' | 'severity' | 'con
 }
 
 /** Returns the base URL of a node's HTTP API, for use in suggested commands. */
-export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterFacts): string {
+export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterObservation): string {
   return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
 }
 
@@ -29,13 +29,13 @@ export function blockedOperations(contexts: readonly string[]): string {
 }
 
 /** Returns the headline for an outage of these contexts, such as "Appends to orders are blocked". */
-export function describeBlocked(contexts: readonly string[]): string {
+export function outageTitle(contexts: readonly string[]): string {
   const operations = blockedOperations(contexts)
   return `${operations[0]!.toUpperCase()}${operations.slice(1)} are blocked`
 }
 
 /** Returns the command that rejoins the node `name` to the cluster through an existing member. */
-export function registerCommand(name: string, through: string, facts: ClusterFacts): string {
+export function registerCommand(name: string, through: string, facts: ClusterObservation): string {
   const newcomer = findNode(name, facts)
   const member = findNode(through, facts)
   const port = member?.grpcInternalPort ?? DEFAULT_INTERNAL_PORT
@@ -43,10 +43,16 @@ export function registerCommand(name: string, through: string, facts: ClusterFac
   return `myelin register-node -S ${newcomer ? nodeUrl(newcomer, facts) : `http://${name}`} -h ${host}`
 }
 
-export function findNode(name: string | undefined, { nodes }: ClusterFacts): NodeFacts | undefined {
+export function findNode(
+  name: string | undefined,
+  { nodes }: ClusterObservation
+): NodeObservation | undefined {
   return nodes.find(node => node.name === name)
 }
 
-export function findContexts(names: readonly string[], { contexts }: ClusterFacts): ContextFacts[] {
+export function findContexts(
+  names: readonly string[],
+  { contexts }: ClusterObservation
+): ContextObservation[] {
   return contexts.filter(({ context }) => names.includes(context))
 }

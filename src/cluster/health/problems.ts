@@ -1,6 +1,6 @@
 import { countIntactReplicas } from './corruption.js'
-import type { ClusterFacts, ContextFacts, MemberFacts, MemberState } from './facts.js'
 import { findForkSides } from './fork-sides.js'
+import type { ClusterObservation, ContextObservation, MemberObservation, MemberState } from './observation.js'
 import type { Finding, FindingKind } from './report.js'
 
 /** A single problem in one context or on one node. Problems with the same cause are merged into a finding. */
@@ -25,7 +25,7 @@ const KINDS: Partial<Record<MemberState, FindingKind>> = {
 }
 
 /** Returns all problems in the cluster. For a context whose appends are blocked, only the root cause is reported. */
-export function findProblems({ node, notJoined, split, nodes, contexts }: ClusterFacts): Problem[] {
+export function findProblems({ node, notJoined, split, nodes, contexts }: ClusterObservation): Problem[] {
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
   return [
@@ -46,19 +46,19 @@ export function findProblems({ node, notJoined, split, nodes, contexts }: Cluste
   ]
 }
 
-function storageFailure(node: string, context: string, contexts: readonly ContextFacts[]): Problem {
+function storageFailure(node: string, context: string, contexts: readonly ContextObservation[]): Problem {
   const facts = contexts.find(other => other.context === context)
   const severity = facts !== undefined && awaitsClosedReplicas(facts) ? 'broken' : 'degraded'
   return { kind: 'storageFailed', severity, context, nodes: [node] }
 }
 
-function suspendedDeletion({ context, leader, deletionSuspended }: ContextFacts): Problem[] {
+function suspendedDeletion({ context, leader, deletionSuspended }: ContextObservation): Problem[] {
   return deletionSuspended !== undefined && leader !== null
     ? [{ ...degraded('deletionSuspended', leader), context }]
     : []
 }
 
-function corruptionIn(facts: ContextFacts): Problem[] {
+function corruptionIn(facts: ContextObservation): Problem[] {
   const { context } = facts
   const count = countIntactReplicas(facts)
   if (count === undefined) return []
@@ -73,15 +73,15 @@ function corruptionIn(facts: ContextFacts): Problem[] {
  * Returns whether the context would have a quorum if its corrupt and failed replicas were open. They reopen automatically, so quorum-loss
  * recovery must not be recommended.
  */
-function awaitsClosedReplicas(facts: ContextFacts): boolean {
+function awaitsClosedReplicas(facts: ContextObservation): boolean {
   const repaired = facts.members.map(
-    (member): MemberFacts => (isClosed(member) ? { ...member, state: 'healthy' } : member)
+    (member): MemberObservation => (isClosed(member) ? { ...member, state: 'healthy' } : member)
   )
   return hasLostQuorum(facts) && !hasLostQuorum({ ...facts, members: repaired })
 }
 
 /** Returns a context's problems, including forks. A fork hides the other problems of its node, because their remedies would not help. */
-function withHistoryProblems(facts: ContextFacts): Problem[] {
+function withHistoryProblems(facts: ContextObservation): Problem[] {
   const { context, forks = [], differingStates = [] } = facts
   const broken = (kind: FindingKind, node: string): Problem => ({
     kind,
@@ -98,7 +98,7 @@ function withHistoryProblems(facts: ContextFacts): Problem[] {
 }
 
 /** Returns a single problem for all members that report the fork, because following separate advice for each could wipe a quorum. */
-function forkIn(facts: ContextFacts): Problem[] {
+function forkIn(facts: ContextObservation): Problem[] {
   const sides = findForkSides(facts)
   if (sides === undefined) return []
   const { context } = facts
@@ -108,12 +108,12 @@ function forkIn(facts: ContextFacts): Problem[] {
 }
 
 /** Returns whether the context currently cannot accept writes. */
-export function areWritesBlocked(facts: ContextFacts): boolean {
+export function areWritesBlocked(facts: ContextObservation): boolean {
   return findOutage(facts) !== undefined
 }
 
 /** Reports offloaded events that no reachable replica has. If a SECONDARY is merely unreachable, the finding for that node covers it. */
-function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextFacts): Problem[] {
+function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextObservation): Problem[] {
   const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'unreachable')
   return lacksOldEvents && leader !== null && !isAway
     ? [{ ...degraded('oldEventsMissing', leader), context }]
@@ -129,12 +129,12 @@ export function isCorruption(kind: FindingKind): boolean {
 }
 
 /** Returns whether the context has too few working primaries to elect a leader. */
-export function hasLostQuorum(facts: ContextFacts): boolean {
+export function hasLostQuorum(facts: ContextObservation): boolean {
   const kind = findOutage(facts)?.kind
   return kind === 'noMajority' || kind === 'copiesLost'
 }
 
-function problemsIn(facts: ContextFacts): Problem[] {
+function problemsIn(facts: ContextObservation): Problem[] {
   const { context, members, primaries } = facts
   if (awaitsClosedReplicas(facts)) return []
   const outage = findOutage(facts)
@@ -153,7 +153,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
 }
 
 /** Returns why the context cannot accept writes, or undefined if it can. */
-function findOutage(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | undefined {
+function findOutage(facts: ContextObservation): Pick<Problem, 'kind' | 'nodes'> | undefined {
   const { leader, members, primaries, backupsNeeded } = facts
   const quorum = quorumSize(primaries)
   const all = members.filter(isPrimary)
@@ -164,7 +164,7 @@ function findOutage(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | unde
     const running = all.filter(isRunning)
     if (running.length >= quorum) return { kind: 'noLeader', nodes: namesOf(running) }
     if (running.length + full.length >= quorum) return { kind: 'disksFull', nodes: namesOf(full) }
-    const isLost = ({ state }: MemberFacts) => state === 'empty' || state === 'catchingUp'
+    const isLost = ({ state }: MemberObservation) => state === 'empty' || state === 'catchingUp'
     const lost = all.filter(isLost)
     const others = all.filter(member => !isRunning(member) && !isLost(member))
     return running.length + others.length >= quorum
@@ -187,18 +187,18 @@ function quorumSize(primaries: number): number {
   return Math.floor(primaries / 2) + 1
 }
 
-function isClosed({ corrupt, hasFailed }: MemberFacts): boolean {
+function isClosed({ corrupt, hasFailed }: MemberObservation): boolean {
   return corrupt?.isClosed === true || hasFailed === true
 }
 
-function isPrimary({ role }: MemberFacts): boolean {
+function isPrimary({ role }: MemberObservation): boolean {
   return role === 'PRIMARY'
 }
 
-function isRunning({ state }: MemberFacts): boolean {
+function isRunning({ state }: MemberObservation): boolean {
   return state === 'healthy' || state === 'lagging'
 }
 
-function namesOf(members: readonly MemberFacts[]): string[] {
+function namesOf(members: readonly MemberObservation[]): string[] {
   return members.map(({ node }) => node)
 }

@@ -1,8 +1,8 @@
 import type { GroupStatus } from '../../consensus/index.js'
 import type { Timer } from '../../kernel/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
+import { scheduleContextScan } from '../metadata/context-scan.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
-import { pollContexts } from '../metadata/poll-contexts.js'
 import { LagHistory, type LogSample } from './lag-history.js'
 
 /** The Raft status of a context's replica on this node. */
@@ -42,7 +42,7 @@ export class ReplicationMonitor {
   readonly #timer: Timer
 
   constructor(private readonly options: ComponentOptions) {
-    this.#timer = pollContexts(
+    this.#timer = scheduleContextScan(
       options.clock,
       SAMPLE_MS,
       () => this.#histories.size,

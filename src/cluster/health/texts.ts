@@ -2,16 +2,16 @@ import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import { describeCorruption } from './corruption.js'
-import type { ClusterFacts, ContextFacts } from './facts.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
+import type { ClusterObservation, ContextObservation } from './observation.js'
 import {
   blockedOperations,
-  describeBlocked,
   type FindingSubject,
   type FindingText,
   findContexts,
   findNode,
   nodeUrl,
+  outageTitle,
   registerCommand
 } from './phrases.js'
 import { hasLostQuorum, isCorruption } from './problems.js'
@@ -20,7 +20,7 @@ const LOST_NODES = 'see docs/how-to/handle-node-failures.md'
 const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
 
 /** Returns the title, meaning and remedy of a finding. */
-export function describeFinding(subject: FindingSubject, facts: ClusterFacts): FindingText {
+export function describeFinding(subject: FindingSubject, facts: ClusterObservation): FindingText {
   if (subject.kind === 'notJoined') {
     return {
       title: `${facts.node} has not joined its cluster yet`,
@@ -47,7 +47,7 @@ export function describeFinding(subject: FindingSubject, facts: ClusterFacts): F
   return subject.severity === 'broken' ? describeOutage(subject, facts) : describeDegradation(subject, facts)
 }
 
-function describeSplitBrain({ node, split }: ClusterFacts): FindingText {
+function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
   const { rivals, strays, suspendedCluster } = split!
   const others = rivals.length > 0 ? formatList(rivals) : 'other nodes'
   const effect =
@@ -75,7 +75,7 @@ const FAILING_WORK = {
 /**
  * Describes a `changeFailing` finding. Only the first reason for each kind of work is shown, because such failures usually share a cause.
  */
-function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterFacts): FindingText {
+function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterObservation): FindingText {
   const { failing = [] } = findNode(nodes[0], facts)!
   const firsts = failing
     .flatMap(({ work, ...change }) =>
@@ -94,7 +94,7 @@ function describeFailingWork({ contexts, nodes }: FindingSubject, facts: Cluster
 /** Describes a `storageFailed` finding. Only the first reason is shown, because the contexts usually share a volume. */
 function describeStorageFailure(
   { contexts, nodes: [node], severity }: FindingSubject,
-  facts: ClusterFacts
+  facts: ClusterObservation
 ): FindingText {
   const { failing = [] } = findNode(node, facts)!
   const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
@@ -111,7 +111,7 @@ function describeStorageFailure(
 
 function describePendingStore(
   { contexts, nodes, severity }: FindingSubject,
-  facts: ClusterFacts
+  facts: ClusterObservation
 ): FindingText {
   const stores = findContexts(contexts, facts).flatMap(
     ({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? []
@@ -128,17 +128,17 @@ function describePendingStore(
   }
 }
 
-function describeOutage(subject: FindingSubject, facts: ClusterFacts): FindingText {
+function describeOutage(subject: FindingSubject, facts: ClusterObservation): FindingText {
   const { kind, contexts } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
-  const title = describeBlocked(contexts)
+  const title = outageTitle(contexts)
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Changes to nodes, contexts and users are also blocked' : ''
   const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : outageCause(subject, facts)
   return { title, meaning: `${why}${also}`, remedy }
 }
 
-function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterFacts) {
+function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterObservation) {
   const members = findContexts(contexts, facts).flatMap(({ members }) => members)
   const replicas = members.filter(
     ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
@@ -161,7 +161,7 @@ function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterFacts) 
 }
 
 /** Returns the quorum-loss recovery command, addressed to a node that still has a replica. It must come last in the remedy. */
-function recoveryCommand(contexts: readonly string[], facts: ClusterFacts): string {
+function recoveryCommand(contexts: readonly string[], facts: ClusterObservation): string {
   // A single context can be recovered only while `_admin` has a quorum.
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
   const isAdminLost = admin !== undefined && hasLostQuorum(admin)
@@ -176,8 +176,8 @@ function recoveryCommand(contexts: readonly string[], facts: ClusterFacts): stri
  * replica counts half. So does one with offloaded events if the other nodes leave the cluster, because those events become unreachable.
  */
 function bestSurvivor(
-  contexts: readonly ContextFacts[],
-  facts: ClusterFacts,
+  contexts: readonly ContextObservation[],
+  facts: ClusterObservation,
   othersLeave: boolean
 ): NodeInfo | undefined {
   const scores = new Map<string, number>()
@@ -192,7 +192,7 @@ function bestSurvivor(
   return findNode(best?.[0], facts)
 }
 
-function outageCause(subject: FindingSubject, facts: ClusterFacts) {
+function outageCause(subject: FindingSubject, facts: ClusterObservation) {
   const { kind, nodes, contexts } = subject
   const names = formatList(nodes)
   const isOne = nodes.length === 1
@@ -231,7 +231,7 @@ function outageCause(subject: FindingSubject, facts: ClusterFacts) {
 }
 
 /** Describes a quorum loss in which some replicas are closed on running nodes. Each replica's reason explains how to reopen it. */
-function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterFacts) {
+function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterObservation) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)
     return reason === undefined ? `${node} is unreachable` : `${node} cannot open its replica: ${reason}`
@@ -247,14 +247,14 @@ function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterFacts
 }
 
 /** Returns why a node cannot open its replica of one of these contexts, or undefined if it reports no reason. */
-function whyClosed(node: string, contexts: readonly string[], facts: ClusterFacts): string | undefined {
+function whyClosed(node: string, contexts: readonly string[], facts: ClusterObservation): string | undefined {
   const { failing = [] } = findNode(node, facts) ?? {}
   return failing.find(({ context, work }) => work === 'open' && contexts.includes(context))?.reason
 }
 
 function describeDegradation(
   { kind, contexts, nodes, atRisk, isWorse }: FindingSubject,
-  facts: ClusterFacts
+  facts: ClusterObservation
 ): FindingText {
   const node = nodes[0]!
   const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
@@ -320,7 +320,7 @@ function describeDegradation(
 }
 
 /** Lists each suspension reason once, with the contexts that it applies to. */
-function suspensions(contexts: readonly string[], facts: ClusterFacts): string {
+function suspensions(contexts: readonly string[], facts: ClusterObservation): string {
   const suspended = findContexts(contexts, facts)
   const withReason = (reason: string | undefined) =>
     suspended.filter(one => one.deletionSuspended === reason).map(({ context }) => context)
@@ -329,7 +329,7 @@ function suspensions(contexts: readonly string[], facts: ClusterFacts): string {
     .join('. ')
 }
 
-function isSecondary(node: string, context: string, facts: ClusterFacts): boolean {
+function isSecondary(node: string, context: string, facts: ClusterObservation): boolean {
   const { members = [] } = facts.contexts.find(other => other.context === context) ?? {}
   return members.some(member => member.node === node && member.role === 'SECONDARY')
 }
@@ -339,6 +339,6 @@ function describeRisk(atRisk: readonly string[]): string {
   return `Service is not affected, but one more node failure would block ${blockedOperations(atRisk)}`
 }
 
-function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {
+function emptyNodeRemedy(node: string, when: string, facts: ClusterObservation): string {
   return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registerCommand(node, facts.node, facts)}`
 }

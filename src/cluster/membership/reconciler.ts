@@ -1,7 +1,7 @@
 import type { GroupStatus, Member, MemberChange } from '../../consensus/index.js'
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
-import { pollContexts } from '../metadata/poll-contexts.js'
+import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { ContextRecord } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
 import {
@@ -56,7 +56,7 @@ export class MembershipReconciler {
   #isReporting = false
 
   constructor(private readonly options: MembershipReconcilerOptions) {
-    this.#timer = pollContexts(
+    this.#timer = scheduleContextScan(
       options.clock,
       POLL_MS,
       () => options.metadata().contexts.length,

@@ -1,10 +1,10 @@
 import type { PeerAddress } from '../../peers/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import { peerAddresses } from '../metadata/records.js'
-import type { Relocation } from './relocation.js'
+import type { AddressRelocator } from './address-relocator.js'
 
 export interface TopologyOptions extends ComponentOptions {
-  readonly relocation: Relocation
+  readonly relocation: AddressRelocator
 }
 
 /** Configures the peer network with this node's cluster id and the nodes to stay connected to. */

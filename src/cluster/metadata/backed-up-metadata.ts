@@ -13,7 +13,7 @@ import {
   type NodeDescription,
   storesEvents
 } from './records.js'
-import { asRecovered } from './recovery-changes.js'
+import { toRecoveredContext } from './recovery-changes.js'
 
 /** The single-node cluster that a backup is restored into. */
 export interface RestoreTarget {
@@ -62,7 +62,7 @@ export class BackedUpMetadata {
         .filter(({ name }) => name !== ADMIN_CONTEXT)
         .map(({ preserving: _, ...group }) => ({ ...group, revision: 0 })),
       contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => ({
-        ...asRecovered(context),
+        ...toRecoveredContext(context),
         settled: 0
       }))
     }

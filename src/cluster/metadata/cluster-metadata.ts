@@ -30,7 +30,7 @@ import {
   type NodeRecord,
   type RecoveryRecord
 } from './records.js'
-import { continueContexts } from './recovery-changes.js'
+import { recoverContexts } from './recovery-changes.js'
 import { applyTemplate, assignPlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
@@ -234,7 +234,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'continueAlone':
       return recoverFromQuorumLoss(state, change)
     case 'continueContexts':
-      return continueContexts(state, change)
+      return recoverContexts(state, change)
     case 'settled':
       return settle(state, new Map(change.revisions))
     default:

@@ -15,7 +15,7 @@ export interface FirstElectionFacts {
  * members that it still needs. An initial member that is no longer desired keeps an existing replica and votes until the group removes it.
  * However, it never creates a replica, because it might already have had and lost one under the same id (Raft §5.2: one vote per term).
  */
-export function findStrandedContext(
+export function findContextWithoutFirstQuorum(
   before: ClusterMetadata,
   after: ClusterMetadata,
   factsOf: (context: ContextRecord) => FirstElectionFacts

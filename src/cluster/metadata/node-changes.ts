@@ -21,7 +21,7 @@ import {
   type NodeRecord,
   storesEvents
 } from './records.js'
-import { asRecovered, withRecovery } from './recovery-changes.js'
+import { toRecoveredContext, withRecovery } from './recovery-changes.js'
 
 const PORT_MAX = 65_535
 
@@ -189,7 +189,7 @@ export function recoverFromQuorumLoss(
     state.groups.some(other => other.name === replicationGroup && ownIn(other) !== undefined)
   const contexts = state.contexts
     .filter(stays)
-    .map(context => ({ ...(recovery ? asRecovered(context) : context), settled: 0 }))
+    .map(context => ({ ...(recovery ? toRecoveredContext(context) : context), settled: 0 }))
   const lost = state.contexts.filter(context => !stays(context))
   const access =
     state.access && lost.reduce((before, context) => withoutContext(before, context.name), state.access)

@@ -11,7 +11,7 @@ const RECOVERIES_MAX = 20
  * Applies quorum-loss recovery of contexts: one replica becomes their only member. If their replication group also has other contexts, the
  * recovered ones move to a new group.
  */
-export function continueContexts(
+export function recoverContexts(
   state: MetadataState,
   { group: name, node, member, recovery }: ChangeOfKind<'continueContexts'>
 ): MetadataState {
@@ -37,7 +37,9 @@ export function continueContexts(
     ...withRecovery(state, { ...recovery, node, without: dropped.map(other => other.node) }),
     groups: isWhole ? replaceItem(state.groups, group, alone) : sortedByName([...state.groups, alone]),
     contexts: state.contexts.map(context =>
-      names.has(context.name) ? { ...asRecovered(context), replicationGroup: alone.name, continued } : context
+      names.has(context.name)
+        ? { ...toRecoveredContext(context), replicationGroup: alone.name, continued }
+        : context
     )
   }
 }
@@ -53,7 +55,7 @@ export function isSuperseded(continued: ContextRecovery | undefined, id: number 
  * Returns the record of a context that is down to one replica, which is valid under any member id. Deletion by age is turned off: without a
  * SECONDARY, or on an old replica, it could immediately delete the events that were just recovered.
  */
-export function asRecovered({ continued: _, ...context }: ContextRecord): ContextRecord {
+export function toRecoveredContext({ continued: _, ...context }: ContextRecord): ContextRecord {
   const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
   return { ...context, metaData }
 }

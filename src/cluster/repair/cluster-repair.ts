@@ -16,7 +16,7 @@ import type { ComponentOptions } from '../metadata/component-options.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { IntegrityReport } from '../rpc/protocol.js'
 import type { RemoteReads } from '../tiering/remote-reads.js'
-import type { ContextName } from '../tiering/replica-view.js'
+import type { ContextKey } from '../tiering/replica-view.js'
 import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
 export interface ClusterRepairOptions extends ComponentOptions {
@@ -168,7 +168,7 @@ export class ClusterRepair {
     )
   }
 
-  #peers(context: ContextName): RepairSources {
+  #peers(context: ContextKey): RepairSources {
     const { connected, findSummaries, consensus } = this.options
     const records = this.#members(context)
     for (const source of records)
@@ -206,7 +206,7 @@ export class ClusterRepair {
   }
 
   /** Returns the other members, including those that are being removed. A closed replica knows only the members listed in the metadata. */
-  #members(context: ContextName): PeerRecordSource[] {
+  #members(context: ContextKey): PeerRecordSource[] {
     const { metadata, consensus, runningOn, node: self } = this.options
     // A single node may have been renamed, in which case its own member would look like a peer.
     if (metadata().nodes.length <= 1) return []

@@ -10,9 +10,9 @@ import {
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
-import type { ContextName } from '../tiering/replica-view.js'
+import type { ContextKey } from '../tiering/replica-view.js'
 
-interface SourceName extends ContextName {
+interface SourceName extends ContextKey {
   /** An index into the node's spare directories. If absent, the source is the node's replica. */
   readonly spare?: number | undefined
 }

@@ -1,8 +1,8 @@
 import {
   type CallRoute,
   type ContextGate,
-  type ContextUse,
   type RouteResolver,
+  type TrafficKind,
   unknownContextError
 } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
@@ -45,7 +45,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     return this.options.reports.waitForChange(timeoutMs)
   }
 
-  refusal(context: string, use: ContextUse): ServerError | undefined {
+  refusal(context: string, use: TrafficKind): ServerError | undefined {
     const metadata = this.options.metadata()
     if (context === ADMIN_CONTEXT && metadata.initialised) return undefined
     const record = metadata.find(context)

@@ -1,16 +1,16 @@
 import { BOOTSTRAP_TERM, type GroupStatus } from '../../consensus/index.js'
 import { DelayedTask, type Timer } from '../../kernel/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
+import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { FirstElectionFacts } from '../metadata/first-quorum.js'
-import { pollContexts } from '../metadata/poll-contexts.js'
 import {
   ClusterRpc,
   type ContextFailure,
   type GroupReport,
   type IntegrityReport,
   type NodeReport,
-  type PendingStore,
-  type RetentionReport
+  type RetentionReport,
+  type UnverifiedStore
 } from '../rpc/protocol.js'
 
 /** A follower's replication lag, as seen by its leader. */
@@ -28,7 +28,7 @@ export interface NodeReportsOptions extends ComponentOptions {
   /** Returns the retention state to report, by group. */
   readonly retention: () => ReadonlyMap<number, RetentionReport>
   readonly integrity: () => IntegrityReport | undefined
-  readonly pendingStores: () => readonly PendingStore[]
+  readonly pendingStores: () => readonly UnverifiedStore[]
   readonly failing: () => readonly ContextFailure[]
 }
 
@@ -60,7 +60,7 @@ export class NodeReports {
   constructor(private readonly options: NodeReportsOptions) {
     this.#nextReport = new DelayedTask(options.clock, () => this.#sendReports())
     options.consensus.subscribe({ leaderChanged: () => this.notify() })
-    this.#timer = pollContexts(
+    this.#timer = scheduleContextScan(
       options.clock,
       REPEAT_MS,
       () => options.consensus.groups().length,
@@ -128,7 +128,7 @@ export class NodeReports {
     return new Map(this.#own().map(report => [report.group, report]))
   }
 
-  pendingStore(node: string, group: number): PendingStore | undefined {
+  pendingStore(node: string, group: number): UnverifiedStore | undefined {
     const held = node === this.options.node ? this.options.pendingStores() : this.#latest.get(node)?.held
     return held?.find(store => store.group === group)
   }

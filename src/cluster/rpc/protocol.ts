@@ -191,7 +191,7 @@ export interface HistoryResponse {
 }
 
 /** A preserved store that keeps its node from joining a context, because it is being verified or has been rejected. */
-export interface PendingStore {
+export interface UnverifiedStore {
   readonly group: number
   /** Whether the context is to be initialised from this store. */
   readonly isFirst: boolean
@@ -243,7 +243,7 @@ export interface NodeReport {
   readonly rulesMax?: number
   /** Set if the node rejects writes because its disk is full or nearly full. */
   readonly isFull?: true | undefined
-  readonly held?: readonly PendingStore[]
+  readonly held?: readonly UnverifiedStore[]
   readonly failing?: readonly ContextFailure[]
   /** Asks the receiver to resend its report. The sender discards reports when its connection breaks, which the receiver may not notice. */
   readonly lacksReport?: true

@@ -3,7 +3,7 @@ import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../metadata/records.js'
 import { READ_BYTES_MAX, ReplicaRpc } from './replica-rpc.js'
-import type { ContextName } from './replica-view.js'
+import type { ContextKey } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
 const RETRY_MS = 250
@@ -20,7 +20,7 @@ export class RemoteReads {
   constructor(private readonly options: RetentionOptions) {}
 
   /** Fills the target buffer. Rejects with AXONIQ-7000 if no source responds within `myelin.event.secondary-timeout`. */
-  async read(context: ContextName, read: OffloadedRead): Promise<void> {
+  async read(context: ContextKey, read: OffloadedRead): Promise<void> {
     this.stats.active++
     try {
       for (let at = 0; at < read.target.length; at += READ_BYTES_MAX) {
@@ -35,7 +35,7 @@ export class RemoteReads {
 
   /** Returns the reachable members' summaries of a segment, newest version first. They differ while a transformation is rewriting it. */
   async findSummaries(
-    { name, group }: ContextName,
+    { name, group }: ContextKey,
     segment: number,
     nextToken?: number,
     versionMin?: number
@@ -55,7 +55,7 @@ export class RemoteReads {
   }
 
   async #readChunk(
-    { name, group }: ContextName,
+    { name, group }: ContextKey,
     { summary, target, position, firstReplica, signal }: OffloadedRead
   ): Promise<void> {
     const { clock, connected, node: self, eventStore } = this.options

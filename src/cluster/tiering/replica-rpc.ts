@@ -6,21 +6,21 @@ import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ReplicaInventory } from './inventory.js'
-import { type ContextName, ReplicaView } from './replica-view.js'
+import { type ContextKey, ReplicaView } from './replica-view.js'
 
-interface ReadRequest extends ContextName {
+interface ReadRequest extends ContextKey {
   readonly summary: SegmentSummary
   readonly position: number
   readonly length: number
 }
 
-interface ConfirmRequest extends ContextName {
+interface ConfirmRequest extends ContextKey {
   readonly summary: SegmentSummary
   /** The membership revision that the caller has seen. */
   readonly revision: number
 }
 
-interface SummaryRequest extends ContextName {
+interface SummaryRequest extends ContextKey {
   readonly segment: number
   /** The end of the requested range. If absent, only an existing file is described. Release 0.3.0 ignores this. */
   readonly nextToken?: number | undefined
@@ -47,7 +47,7 @@ export const ReplicaRpc = {
    */
   summary: defineRpc<SummaryRequest, SegmentSummary | null>('/myelin.Retention/Summary', DATA),
   /** Returns the replica's inventory, or null if the context is not running on the node. */
-  inventory: defineRpc<ContextName, ReplicaInventory | null>('/myelin.Retention/Holding', DATA)
+  inventory: defineRpc<ContextKey, ReplicaInventory | null>('/myelin.Retention/Holding', DATA)
 }
 
 /** Implements the methods of `ReplicaRpc`. */
@@ -118,7 +118,7 @@ async function requireVolume({ metadata, eventStore }: ComponentOptions): Promis
   }
 }
 
-function runningReplica(options: ComponentOptions, context: ContextName): ReplicaView {
+function runningReplica(options: ComponentOptions, context: ContextKey): ReplicaView {
   const replica = ReplicaView.of(options, context)
   if (replica === undefined) throw new Error('the context is not running there')
   return replica

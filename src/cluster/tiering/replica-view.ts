@@ -34,7 +34,7 @@ export class ReplicaView {
   }
 
   /** Returns a view of the local replica, or undefined if the context is not running on this node. */
-  static of(options: ComponentOptions, { name, group }: ContextName): ReplicaView | undefined {
+  static of(options: ComponentOptions, { name, group }: ContextKey): ReplicaView | undefined {
     const record = options.metadata().find(name)
     const store = options.eventStore.find({ name, group })
     const membership = options.consensus.membershipOf(group)
@@ -128,4 +128,4 @@ export class ReplicaView {
 }
 
 /** Identifies a context. The group number distinguishes it from an earlier context with the same name. */
-export type ContextName = Pick<ContextRecord, 'name' | 'group'>
+export type ContextKey = Pick<ContextRecord, 'name' | 'group'>

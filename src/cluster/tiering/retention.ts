@@ -1,7 +1,7 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { requestsDeletion, retentionPolicy } from '../metadata/context-properties.js'
-import { pollContexts } from '../metadata/poll-contexts.js'
+import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { ContextFailure, RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
 import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
@@ -61,7 +61,7 @@ export class Retention {
     this.#clusterClock = new ClusterClock(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
     options.eventStore.readOffloaded = (context, read) => this.reads.read(context, read)
-    this.#timer = pollContexts(
+    this.#timer = scheduleContextScan(
       options.clock,
       POLL_MS,
       () => options.metadata().contexts.length,

@@ -24,7 +24,7 @@ import { InboundRouter } from './messages/inbound-router.js'
 import { ObservedGroups } from './messages/observed-groups.js'
 import type { ConsensusMetrics } from './metrics.js'
 import type { ConsensusEvents, ConsensusOptions } from './options.js'
-import type { Loop } from './scheduling/loop.js'
+import type { GroupScheduler } from './scheduling/group-scheduler.js'
 import { Supervisor } from './scheduling/supervisor.js'
 import { Ticker } from './scheduling/ticker.js'
 import { createSharedResources, type SharedResources } from './shared.js'
@@ -45,7 +45,7 @@ const NOT_RUNNING = 'it is not running on this node'
  */
 export class Consensus {
   readonly metrics: ConsensusMetrics
-  readonly loop: Loop
+  readonly loop: GroupScheduler
   readonly cache: LogCache
   readonly transfers: StateTransfers
   /** The groups in which this node has the MESSAGING_ONLY role. */

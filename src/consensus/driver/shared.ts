@@ -8,7 +8,7 @@ import { CommitNotices } from './messages/commit-notices.js'
 import { Outbox } from './messages/outbox.js'
 import { ConsensusMetrics } from './metrics.js'
 import { type ConsensusOptions, resolveSettings } from './options.js'
-import { Loop } from './scheduling/loop.js'
+import { GroupScheduler } from './scheduling/group-scheduler.js'
 import { NodeLiveness } from './scheduling/node-liveness.js'
 
 /** The resources shared by all groups of a process. Only `Consensus` and `Group` see all of them; each component gets what it needs. */
@@ -28,7 +28,7 @@ export function createSharedResources(options: ConsensusOptions) {
     ended: () => loop.run(),
     retryLater: () => clock.after(timing.fullRetryMs, () => writer.retry())
   })
-  const loop = new Loop({
+  const loop = new GroupScheduler({
     runtime,
     now,
     sliceMs: limits.sliceMs,

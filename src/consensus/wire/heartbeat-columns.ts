@@ -22,7 +22,7 @@ type Column = (typeof COLUMNS)[number]
 const ColumnKind = { zero: 0, constant: 1, values: 2 } as const
 
 /** Returns whether a message is a heartbeat or heartbeat response that uses only the column fields. Others are written as records. */
-export function fitsColumns(message: Message): boolean {
+export function isColumnarHeartbeat(message: Message): boolean {
   return (
     (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse) &&
     !message.reject &&

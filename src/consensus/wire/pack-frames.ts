@@ -1,7 +1,7 @@
 import { ByteWriter, beginFrame, FRAME_BYTES_MAX, FrameKind } from '../../peers/index.js'
 import { MessageType } from '../core/message.js'
 import type { GroupMessage } from '../ports.js'
-import { fitsColumns, writeColumns } from './heartbeat-columns.js'
+import { isColumnarHeartbeat, writeColumns } from './heartbeat-columns.js'
 import { recordBytesMax, writeRecord } from './message-record.js'
 
 /** The section tags of a message frame. Receivers skip unknown sections. */
@@ -40,7 +40,7 @@ function endOfFrame(messages: readonly GroupMessage[], from: number): number {
   let to = from
   while (to < messages.length && to - from < FRAME_MESSAGES_MAX) {
     const message = messages[to] as GroupMessage
-    bytes += fitsColumns(message.message) ? COLUMN_ROW_BYTES : recordBytesMax(message)
+    bytes += isColumnarHeartbeat(message.message) ? COLUMN_ROW_BYTES : recordBytesMax(message)
     if (bytes > FRAME_BYTES_MAX) break
     to++
   }
@@ -53,7 +53,7 @@ function packFrame(messages: readonly GroupMessage[]): Buffer {
   const others: GroupMessage[] = []
   let bytes = CHUNK_HEAD_BYTES
   for (const message of messages) {
-    const list = !fitsColumns(message.message)
+    const list = !isColumnarHeartbeat(message.message)
       ? others
       : message.message.type === MessageType.heartbeat
         ? heartbeats

@@ -1,9 +1,9 @@
 import type { CommittedEntry } from '../../consensus/index.js'
-import { type BeforeRead, type EventSegments, StorageFullError } from '../../storage/index.js'
+import { type BeforeReadHook, type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import { decodeEntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import type { AppendResult, FeatureState, MemberServices, StateCore, Transaction } from './feature.js'
+import type { AppendResult, BackgroundServices, FeatureState, StateServices, Transaction } from './feature.js'
 import type { FeatureInstances, FeatureSet } from './feature-set.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import { addTransaction, type IndexedSegments, openIndexedSegments } from './index/indexed-segments.js'
@@ -20,7 +20,7 @@ import type { ContextCheckpoint, SavedFeatures } from './state-schema.js'
  * The replicated state of one context: its events and their index, its keys, and the state of each feature. It changes only in `apply`,
  * which is deterministic, so every member of a replication group returns the same results and has the same files.
  */
-export class ContextState implements StateCore {
+export class ContextState implements StateServices {
   readonly keySpace: number
   readonly segments: EventSegments
   readonly index: AggregateIndex
@@ -171,11 +171,11 @@ export class ContextState implements StateCore {
   }
 
   /** See `FeatureState.verifyFiles`. */
-  async verifyFiles(throttle: BeforeRead): Promise<void> {
+  async verifyFiles(throttle: BeforeReadHook): Promise<void> {
     for (const state of this.#opened) if (state.verifyFiles) await state.verifyFiles(throttle)
   }
 
-  startWork(services: MemberServices): void {
+  startWork(services: BackgroundServices): void {
     for (const state of this.#opened) state.startWork?.(services)
   }
 

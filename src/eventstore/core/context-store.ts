@@ -6,13 +6,13 @@ import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import type { StoreCore } from './feature.js'
+import type { ApiServices } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
-import { type EventReader, ReadersAhead } from './read/readers-ahead.js'
+import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
 import { awaitStreamStart } from './read/stream-start.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './read/time-slicer.js'
-import { ReplaceableState, SelectedState } from './state/replaceable-state.js'
+import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
 import { throwIfRefused, toReadError, toWriteError } from './storage-error.js'
 
 /** A new group normally agrees on its feature version within a second or two. */
@@ -20,12 +20,12 @@ const FEATURE_VERSION_WAIT_MS = 5000
 const FEATURE_VERSION_POLL_MS = 50
 
 /** The client-facing API of one context, independent of the transport. It reads events by token; everything else belongs to a feature. */
-export class ContextStore implements StoreCore {
+export class ContextStore implements ApiServices {
   readonly name: string
   readonly options: ContextOptions
   readonly stats: ContextStats
   readonly searchScheduler: SearchScheduler
-  readonly readersAhead: ReadersAhead = new ReadersAhead(this)
+  readonly readersAhead: OutOfRangeDetector = new OutOfRangeDetector(this)
   readonly #trackers = new Set<EventTracker>()
   /** Open event streams that belong to features. */
   readonly #otherReaders = new Set<EventReader>()
@@ -46,7 +46,7 @@ export class ContextStore implements StoreCore {
     this.searchScheduler = new SearchScheduler(this)
     this.#apis = state.features.instances()
     for (const feature of state.features.all) {
-      const own = new SelectedState(this.#state, context => context.stateOf(feature))
+      const own = new LiveStateView(this.#state, context => context.stateOf(feature))
       this.#apis.add(feature, feature.serve(this, own, this.#apis.needsOf(feature)))
     }
   }

@@ -1,7 +1,7 @@
 import { reasonOf, SingleFlight, type Timer } from '../../kernel/index.js'
-import type { CorePorts } from './event-store-options.js'
+import type { CoreDeps } from './event-store-options.js'
 
-export interface DiskGuardOptions extends Pick<CorePorts, 'fs' | 'clock' | 'log'> {
+export interface DiskGuardOptions extends Pick<CoreDeps, 'fs' | 'clock' | 'log'> {
   readonly directories: readonly string[]
   /** Free space, in bytes, below which writes are rejected (myelin.storage.free-bytes-min). */
   readonly freeBytesMin: number

@@ -30,7 +30,7 @@ export interface CoreOptions {
   readonly replayBytesMax: number
   readonly freeBytesMin: number
   /** Directories whose free space is monitored in addition to `directory`. */
-  readonly otherDirectories: OtherDirectories
+  readonly otherDirectories: SharedDirectories
   /** Absolute paths of files and directories that the server uses, or may later use, for other purposes. */
   readonly usedPaths?: readonly string[]
   /** Whether to adopt event files that neither the state store nor the journal has a record of (myelin.event.take-over-unknown). */
@@ -48,13 +48,13 @@ export interface ScrubOptions {
 }
 
 /** The directories of the state store and the journal. */
-export interface OtherDirectories {
+export interface SharedDirectories {
   readonly state?: string
   readonly journal?: string
 }
 
 /** The external dependencies of the event store. */
-export interface EventStorePorts {
+export interface EventStoreDeps {
   readonly fs: FileSystem
   readonly store: KeyValueStore
   readonly sequencer: Sequencer
@@ -66,7 +66,7 @@ export interface EventStorePorts {
 }
 
 /** The ports plus the state schema, as passed around within the core. */
-export interface CorePorts extends EventStorePorts {
+export interface CoreDeps extends EventStoreDeps {
   readonly schema: StateSchema
 }
 
@@ -90,7 +90,7 @@ export interface ContextDefinition {
 export type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
 /** The configuration and dependencies of one context's state and features. A state transfer does not change them. */
-export interface ContextOptions extends CoreOptions, CorePorts, ContextDefinition {
+export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition {
   /** Path of the directory that holds the context's event files. */
   readonly directory: string
   /** Becomes true when the context is converted. `DcbApi.isActive` reports whether it is serving DCB calls yet. */

@@ -21,9 +21,9 @@ import type {
   ContextDefinition,
   ContextName,
   ContextOptions,
+  CoreDeps,
   CoreOptions,
-  CorePorts,
-  EventStorePorts
+  EventStoreDeps
 } from './event-store-options.js'
 import type { FeatureSet } from './feature-set.js'
 import { IndexMemory } from './index/index-memory.js'
@@ -72,7 +72,7 @@ export class EventStore {
   readonly unavailable: UnavailableContexts
   /** While this is set, all contexts reject writes and give this value as the reason. */
   writesSuspended: string | undefined
-  private readonly ports: CorePorts
+  private readonly deps: CoreDeps
   readonly #open = new Map<string, RunningContext>()
   readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
@@ -80,33 +80,33 @@ export class EventStore {
 
   constructor(
     private readonly options: CoreOptions,
-    unprotected: EventStorePorts,
+    unprotected: EventStoreDeps,
     private readonly features: FeatureSet
   ) {
-    const ports = { ...unprotected, schema: features, fs: protectEventFiles(unprotected.fs, options.suffix) }
-    this.ports = ports
-    this.unavailable = new UnavailableContexts(ports.log)
-    this.#purger = new KeySpacePurger(ports.store, features.keyKinds)
+    const deps = { ...unprotected, schema: features, fs: protectEventFiles(unprotected.fs, options.suffix) }
+    this.deps = deps
+    this.unavailable = new UnavailableContexts(deps.log)
+    this.#purger = new KeySpacePurger(deps.store, features.keyKinds)
     this.cache = new ReadCache({
       bytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
     })
-    this.indexMemory = new IndexMemory(options.index, ports.clock)
+    this.indexMemory = new IndexMemory(options.index, deps.clock)
     this.checkpointer = new Checkpointer({
-      ...ports,
+      ...deps,
       chain: new CheckpointChain(Buffer.from([KeyKind.checkpoint])),
       intervalMs: options.checkpointIntervalMs,
       replayBytesMax: options.replayBytesMax
     })
     this.#guard = new DiskGuard({
-      ...ports,
+      ...deps,
       directories: [options.directory, ...Object.values(options.otherDirectories)],
       freeBytesMin: options.freeBytesMin
     })
-    this.directories = new ContextDirectories({ usedPaths: [], ...options, fs: ports.fs })
-    this.quarantine = new Quarantine({ ...ports, directory: options.directory, suffix: options.suffix })
+    this.directories = new ContextDirectories({ usedPaths: [], ...options, fs: deps.fs })
+    this.quarantine = new Quarantine({ ...deps, directory: options.directory, suffix: options.suffix })
     const { checkpointer, directories, quarantine } = this
-    const shared = { ...ports, suffix: options.suffix, checkpointer, directories, quarantine }
+    const shared = { ...deps, suffix: options.suffix, checkpointer, directories, quarantine }
     this.preserved = new PreservedStores(shared)
     this.quarantineReader = new QuarantineReader(shared)
     this.spare = new SpareSegments({
@@ -116,14 +116,14 @@ export class EventStore {
     this.files = new ReplicaFiles({ ...shared, preserved: this.preserved })
     this.integrity = new IntegrityManager({
       ...options,
-      ports,
+      deps,
       checkpointer,
       open: () => this.#serving.map(({ files }) => files),
       spare: this.spare
     })
-    this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
+    this.erasure = new ResidueEraser({ ...deps, checkpointer, isCopying: () => this.#isCopying })
     this.removal = new ContextRemoval({
-      ports,
+      deps,
       checkpointer,
       files: this.files,
       erasure: this.erasure,
@@ -138,8 +138,8 @@ export class EventStore {
 
   /** Opens the state store as of the last checkpoint, and returns the checkpoint of each group. */
   async open(): Promise<ReadonlyMap<number, GroupCheckpoint>> {
-    await this.ports.fs.createDirectory(this.options.directory)
-    await this.ports.store.open()
+    await this.deps.fs.createDirectory(this.options.directory)
+    await this.deps.store.open()
     const restored = new Map(await this.checkpointer.restore())
     await this.erasure.open()
     await this.#guard.start()
@@ -148,11 +148,11 @@ export class EventStore {
 
   /** Opens the log, and verifies that it belongs to the state store. */
   async openLog(): Promise<readonly OpenedGroup[]> {
-    const { sequencer } = this.ports
+    const { sequencer } = this.deps
     const opened = await sequencer.open(this.checkpointer.positions())
     const { recoveredLog } = sequencer
     if (recoveredLog !== undefined)
-      await checkLogIdentity(recoveredLog, this.ports, this.options.otherDirectories)
+      await checkLogIdentity(recoveredLog, this.deps, this.options.otherDirectories)
     return opened
   }
 
@@ -170,7 +170,7 @@ export class EventStore {
     if (corruption !== undefined) return this.unavailable.markCorrupt(definition, corruption)
     try {
       const { checkpointer, directories } = this
-      await claimUnknownDirectory(definition, { ...this.options, ...this.ports, checkpointer, directories })
+      await claimUnknownDirectory(definition, { ...this.options, ...this.deps, checkpointer, directories })
       const isNew = !this.#hasState(definition.group)
       if (isNew) await this.files.labelIfEmpty(definition)
       const context = await this.#openContext(definition)
@@ -210,7 +210,7 @@ export class EventStore {
     const store = this.#running(definition)?.store
     if (store === undefined) return
     if (!store.options.dcb)
-      this.ports.log.info(
+      this.deps.log.info(
         { context: store.name, events: store.lastToken() + 1 },
         'converting context to DCB; the conversion completes once its events are indexed by tag'
       )
@@ -221,11 +221,11 @@ export class EventStore {
   /** Writes a checkpoint, and returns its log index if the context has no events or keys as of that index. Otherwise returns undefined. */
   async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
     const { group, contextId } = definition
-    await this.checkpointer.advanceTo(group, this.ports.sequencer.applied(group).index)
+    await this.checkpointer.advanceTo(group, this.deps.sequencer.applied(group).index)
     return this.checkpointer.runExclusive(async () => {
       const isUsed =
         this.durableRange(group).nextToken > 0 ||
-        (await hasKeys(this.ports.store, this.features.keyKinds, firstKeySpace(contextId)))
+        (await hasKeys(this.deps.store, this.features.keyKinds, firstKeySpace(contextId)))
       return isUsed ? undefined : this.checkpointer.newest(group)?.position.index
     })
   }
@@ -263,7 +263,7 @@ export class EventStore {
       }
       return []
     })
-    const pinned: PinnedState = new PinnedState(this.ports, contexts, () => this.#pinned.delete(pinned))
+    const pinned: PinnedState = new PinnedState(this.deps, contexts, () => this.#pinned.delete(pinned))
     this.#pinned.add(pinned)
     return pinned
   }
@@ -335,10 +335,10 @@ export class EventStore {
     for (const { transfer } of this.#open.values()) await transfer.close()
     await this.checkpointer.stop()
     await this.checkpointer.run()
-    await this.ports.sequencer.close()
+    await this.deps.sequencer.close()
     for (const context of this.#open.values()) await context.close()
     await this.#purger.idle()
-    await this.ports.store.close()
+    await this.deps.store.close()
   }
 
   get #serving(): RunningContext[] {
@@ -349,23 +349,23 @@ export class EventStore {
     return this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning)
   }
 
-  async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
+  async #openContext(definition: ContextDefinition, deps = this.deps): Promise<RunningContext> {
     const { directory, isEmpty, hasOtherFiles } = await this.directories.inspect(definition.directory)
     if (isEmpty) requireNoEvents(definition.name, directory, this.durableRange(definition.group))
     if (isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
       throw new StorageCorruptionError(missingDirectoryMessage(directory))
-    if (this.hasFailed(definition)) await probeWrites(ports.fs, directory)
+    if (this.hasFailed(definition)) await probeWrites(deps.fs, directory)
     if (hasOtherFiles) await this.preserved.restoreLog(directory, definition)
     const context: ContextOptions = {
       ...this.options,
-      ...ports,
+      ...deps,
       ...definition,
       directory,
       cache: this.cache,
       indexMemory: this.indexMemory,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
       onStorageFailure: error => this.#fail(definition, error),
-      tail: new TailNotifier(ports.clock)
+      tail: new TailNotifier(deps.clock)
     }
     return RunningContext.open(context, {
       definition,
@@ -388,7 +388,7 @@ export class EventStore {
   #hasState(group: number): boolean {
     return (
       this.checkpointer.newest(group) !== undefined ||
-      (this.ports.sequencer.recoveredLog?.lastIndex(group) ?? 1) > 0
+      (this.deps.sequencer.recoveredLog?.lastIndex(group) ?? 1) > 0
     )
   }
 

@@ -8,29 +8,27 @@ import type { SavedFeatures, StateSchema } from './state-schema.js'
 export interface WiredFeature {
   readonly feature: Feature
   readonly options: unknown
-  /** The features that it depends on, keyed by their names in its `needs`. */
+  /** The features that it depends on, keyed by their names in its `deps`. */
   readonly uses: Readonly<Record<string, Feature>>
 }
 
-type StateProviders<Needs> = {
-  readonly [Name in keyof Needs]: Name extends 'options'
-    ? Needs[Name]
-    : { open(...args: never[]): Needs[Name] | Promise<Needs[Name]> }
+type StateProviders<Deps> = {
+  readonly [Name in keyof Deps]: Name extends 'options'
+    ? Deps[Name]
+    : { open(...args: never[]): Deps[Name] | Promise<Deps[Name]> }
 }
 
-type ApiProviders<Needs> = {
-  readonly [Name in keyof Needs]: Name extends 'options'
-    ? Needs[Name]
-    : { serve(...args: never[]): Needs[Name] }
+type ApiProviders<Deps> = {
+  readonly [Name in keyof Deps]: Name extends 'options' ? Deps[Name] : { serve(...args: never[]): Deps[Name] }
 }
 
 /**
  * Supplies a provider for each dependency of a feature: the value itself for `options`, and another feature for everything else. The
  * feature's state receives the provider's state, and its API receives the provider's API. The compiler checks both.
  */
-export function wire<State extends FeatureState<Saved>, Api, Saved, StateNeeds, ApiNeeds>(
-  feature: Feature<State, Api, Saved, StateNeeds, ApiNeeds>,
-  providers: NoInfer<StateProviders<StateNeeds> & ApiProviders<ApiNeeds>>
+export function wireFeature<State extends FeatureState<Saved>, Api, Saved, StateDeps, ApiDeps>(
+  feature: Feature<State, Api, Saved, StateDeps, ApiDeps>,
+  providers: NoInfer<StateProviders<StateDeps> & ApiProviders<ApiDeps>>
 ): WiredFeature {
   const { options, ...uses } = providers as Record<string, Feature>
   return { feature, options, uses }
@@ -108,21 +106,21 @@ export class FeatureSet implements StateSchema {
 export class FeatureInstances<T> {
   // Keyed by name, because a plugin outside the bundle has its own copy of each feature object.
   readonly #byName = new Map<string, T>()
-  readonly #needs: Record<string, unknown>[]
+  readonly #deps: Record<string, unknown>[]
 
   constructor(private readonly wired: readonly WiredFeature[]) {
-    this.#needs = wired.map(({ options }) => ({ options }))
+    this.#deps = wired.map(({ options }) => ({ options }))
   }
 
-  /** Returns a feature's `needs` object. It is filled in as instances are added, so features can depend on each other. */
+  /** Returns a feature's `deps` object. It is filled in as instances are added, so features can depend on each other. */
   needsOf(feature: Feature): unknown {
-    return this.#needs[this.wired.findIndex(one => one.feature === feature)]
+    return this.#deps[this.wired.findIndex(one => one.feature === feature)]
   }
 
   add(feature: Feature, instance: T): void {
     this.#byName.set(feature.name, instance)
     for (const [i, { uses }] of this.wired.entries())
-      for (const name in uses) if (uses[name] === feature) this.#needs[i]![name] = instance
+      for (const name in uses) if (uses[name] === feature) this.#deps[i]![name] = instance
   }
 
   get(feature: { readonly name: string }): T {

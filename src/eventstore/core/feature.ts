@@ -1,6 +1,6 @@
 import type { CommittedEntry } from '../../consensus/index.js'
 import type {
-  BeforeRead,
+  BeforeReadHook,
   EventSegments,
   RecordLocation,
   SegmentDirectory,
@@ -15,7 +15,7 @@ import type { ContextOptions } from './event-store-options.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import type { RepairSources } from './integrity/repairable-files.js'
 import type { SegmentManifest } from './integrity/segment-manifest.js'
-import type { EventReader } from './read/readers-ahead.js'
+import type { EventReader } from './read/out-of-range-detector.js'
 import type { Cancellable, TimeSlicer } from './read/time-slicer.js'
 import type { LiveState } from './state/replaceable-state.js'
 import type { StateOverlay } from './state/state-overlay.js'
@@ -25,21 +25,21 @@ import type { ContextCheckpoint } from './state-schema.js'
  * One feature of the event store (ADR 11). Every context has every feature that `assemble.ts` lists, as two objects: a `State`, which is
  * replicated and is replaced by a state transfer, and an `Api`, which lives as long as the context is open.
  *
- * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateNeeds` and `ApiNeeds` declare what the two objects
+ * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateDeps` and `ApiDeps` declare what the two objects
  * require from the states and APIs of other features, plus their `options`; see `wire`.
  */
 export interface Feature<
   State = FeatureState<unknown>,
   Api = unknown,
   Saved = unknown,
-  StateNeeds = unknown,
-  ApiNeeds = unknown
+  StateDeps = unknown,
+  ApiDeps = unknown
 > {
   /** The field that holds the feature's saved value in checkpoints and transfer manifests. It must never change. */
   readonly name: string
   /** The first byte of each kind of log entry that the feature owns. No other feature may use these values. */
   readonly entryKinds: Readonly<Record<string, number>>
-  /** The first byte of each kind of key that it keeps in `StateCore.overlay`. Checkpoints, transfers and removals cover these keys. */
+  /** The first byte of each kind of key that it keeps in `StateServices.overlay`. Checkpoints, transfers and removals cover these keys. */
   readonly keyKinds?: Readonly<Record<string, number>>
   /** The subset of `keyKinds` whose values contain events. These keys are compacted when old event content is erased. */
   readonly eventKeyKinds?: readonly number[]
@@ -49,12 +49,12 @@ export interface Feature<
   readonly manifestFormat?: number
   /** The default saved value, for a new context or a checkpoint that predates the feature. */
   readonly initial?: Saved
-  /** Opens its state as of a checkpoint, at startup or after a transfer. During this call, `needs` contains only the earlier features. */
-  open(context: StateCore, saved: Saved, needs: StateNeeds): State | Promise<State>
-  /** Creates the public API that `ContextStore.feature` returns. During this call, `needs` contains only the earlier features. */
-  serve(store: StoreCore, state: LiveState<State>, needs: ApiNeeds): Api
+  /** Opens its state as of a checkpoint, at startup or after a transfer. During this call, `deps` contains only the earlier features. */
+  open(context: StateServices, saved: Saved, deps: StateDeps): State | Promise<State>
+  /** Creates the public API that `ContextStore.feature` returns. During this call, `deps` contains only the earlier features. */
+  serve(store: ApiServices, state: LiveState<State>, deps: ApiDeps): Api
   /** Starts the work that only the leader does. After a transfer, the work is restarted with the new state. */
-  lead?(running: { readonly store: StoreCore; readonly state: State; readonly api: Api }): LeaderWork
+  lead?(running: { readonly store: ApiServices; readonly state: State; readonly api: Api }): LeaderTask
   /** Deletes the feature's own files from a context's directory. It must be able to rebuild them from the event files. */
   removeFiles?(location: SegmentDirectory): Promise<void>
   /** Returns the token before which events are deleted. Only for features that delete events. */
@@ -73,9 +73,9 @@ export interface Feature<
 }
 
 /** Returns its argument. It exists to infer the feature's type parameters from `open` and `serve`. */
-export function defineFeature<State extends FeatureState<Saved>, Api, Saved, StateNeeds, ApiNeeds>(
-  feature: Feature<State, Api, Saved, StateNeeds, ApiNeeds>
-): Feature<State, Api, Saved, StateNeeds, ApiNeeds> {
+export function defineFeature<State extends FeatureState<Saved>, Api, Saved, StateDeps, ApiDeps>(
+  feature: Feature<State, Api, Saved, StateDeps, ApiDeps>
+): Feature<State, Api, Saved, StateDeps, ApiDeps> {
   return feature
 }
 
@@ -100,19 +100,19 @@ export interface FeatureState<Saved = undefined> {
   /** Called once a checkpoint is durable. Files that only earlier states need can then be deleted. */
   checkpointed?(checkpoint: ContextCheckpoint): void
   /** Verifies and repairs the feature's own files during a scrub. */
-  verifyFiles?(throttle: BeforeRead): Promise<void>
+  verifyFiles?(throttle: BeforeReadHook): Promise<void>
   /** Whether the feature still has to rewrite segment files of this replica. Only for features that modify events. */
   readonly isRewritingSegments?: boolean
   /** Returns the first token whose timestamp may have been raised to `instantMs` or later, if any. Only for features that modify events. */
   firstPostdated?(instantMs: number): number | undefined
   /** Starts the background work that every member does on its own disk. Called once the context is running and included in checkpoints. */
-  startWork?(services: MemberServices): void
+  startWork?(services: BackgroundServices): void
   /** Stops all background work. Called before the event files are closed. */
   close?(): Promise<void>
 }
 
 /** The services that the core provides to a feature's state. */
-export interface StateCore {
+export interface StateServices {
   readonly options: ContextOptions
   readonly segments: EventSegments
   readonly manifest: SegmentManifest
@@ -135,7 +135,7 @@ export interface StateCore {
 }
 
 /** The services that the core provides to a feature's API. */
-export interface StoreCore {
+export interface ApiServices {
   readonly name: string
   readonly options: ContextOptions
   readonly limits: AppendLimits
@@ -162,7 +162,7 @@ export interface StoreCore {
   lastToken(): number
   /** Returns `lastToken` after a read barrier (EventStore.GetLastToken). */
   currentLastToken(): Promise<number>
-  /** Returns `StateCore.tokenAt` after a read barrier (EventStore.GetTokenAt). */
+  /** Returns `StateServices.tokenAt` after a read barrier (EventStore.GetTokenAt). */
   tokenAt(instantMs: number): Promise<number>
   /** Creates a time slicer for one long search, which shares CPU time with the context's other searches. */
   createTimeSlicer(caller: Cancellable): TimeSlicer
@@ -171,8 +171,8 @@ export interface StoreCore {
 }
 
 /** The services that a feature's state uses for the background work that every member does on its own disk. */
-export interface MemberServices {
-  readonly store: StoreCore
+export interface BackgroundServices {
+  readonly store: ApiServices
   readonly checkpointer: Checkpointer
   /** Removes the leftovers of earlier transfers: the staged data of an interrupted transfer, and the keys of a replaced state. */
   readonly discardReceived: () => Promise<void>
@@ -183,7 +183,7 @@ export interface MemberServices {
 }
 
 /** A handle to work that a feature does only on the leader. */
-export interface LeaderWork {
+export interface LeaderTask {
   stop(): void
 }
 

@@ -12,7 +12,7 @@ import { ContextParticipant } from './checkpoint/context-participant.js'
 import { ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
 import type { ContextDefinition, ContextOptions } from './event-store-options.js'
-import type { LeaderWork, MemberServices } from './feature.js'
+import type { BackgroundServices, LeaderTask } from './feature.js'
 import type { FeatureSet } from './feature-set.js'
 import type { IntegrityManager } from './integrity/integrity-manager.js'
 import { OpenReplicaFiles } from './integrity/open-replica-files.js'
@@ -24,7 +24,7 @@ import type { ContextCheckpoint } from './state-schema.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeStagingDirectories } from './transfer/segment-install.js'
 
-export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'> {
+export interface RunningContextOptions extends Pick<BackgroundServices, 'isCopying'> {
   readonly features: FeatureSet
   readonly integrity: IntegrityManager
   readonly definition: ContextDefinition
@@ -50,7 +50,7 @@ export class RunningContext implements StateMachine {
   #isLeader = false
   /** Whether the next entry is blocked on a corrupt event that was not repaired in time. */
   #awaitsRepair = false
-  #leaderWork: readonly LeaderWork[] = []
+  #leaderWork: readonly LeaderTask[] = []
   /** The last log index that is already included in a state received from a peer. */
   #containedIndex = 0
   #purging: Promise<void> = Promise.resolve()

@@ -13,7 +13,7 @@ export interface ClusterRows<Row> {
   readonly older: readonly string[]
 }
 
-export interface ClusterActivityPorts extends ActivitySources {
+export interface ClusterActivityDeps extends ActivitySources {
   readonly node: string
   readonly served: ServedContexts
   /** Access to the other nodes, or undefined if this node has no peer transport. */
@@ -27,19 +27,19 @@ const RESPONSE_TIMEOUT_MS = 1500
 
 /** Lists the clients, handlers and message counts of the whole cluster. Other nodes are queried on demand. */
 export class ClusterActivity {
-  constructor(private readonly ports: ClusterActivityPorts) {}
+  constructor(private readonly deps: ClusterActivityDeps) {}
 
   /** Collects one list from all nodes. A failure of another node never rejects the promise; the result names the missing nodes instead. */
   list<List extends ActivityList>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
-    const { ports } = this
-    const { peers } = ports
+    const { deps } = this
+    const { peers } = deps
     return this.gather({
       method: listRpc<ActivityRows[List]>(list),
       request: {},
-      own: NODE_ACTIVITY[list](ports),
+      own: NODE_ACTIVITY[list](deps),
       ofOlder: async node =>
         (peers &&
-          LEGACY_ACTIVITY[list]?.({ ...ports, loads: peers.loads, remoteClients: peers.clients }, node)) ??
+          LEGACY_ACTIVITY[list]?.({ ...deps, loads: peers.loads, remoteClients: peers.clients }, node)) ??
         []
     })
   }
@@ -52,7 +52,7 @@ export class ClusterActivity {
     readonly ofOlder?: (node: string) => Promise<readonly Row[]>
   }): Promise<ClusterRows<Row>> {
     const { method, request, own, ofOlder } = options
-    const { node, served, peers } = this.ports
+    const { node, served, peers } = this.deps
     const { otherNodes, disconnectedNodes } = served
     const {
       responses = [],

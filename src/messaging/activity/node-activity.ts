@@ -26,7 +26,7 @@ interface ListedHandler extends ListedStream {
 }
 
 /** The count and total latency of the messages of one name that one handler has processed. */
-export interface HandledCount {
+export interface HandlerStats {
   readonly context: string
   readonly name: string
   readonly clientId: string
@@ -42,8 +42,8 @@ export interface ActivityRows {
   clients: ListedClient
   commandHandlers: ListedHandler & { readonly commands: readonly string[] }
   queryHandlers: ListedHandler & { readonly queries: { name: string; resultNames: string[] }[] }
-  handledCommands: HandledCount
-  handledQueries: HandledCount
+  handledCommands: HandlerStats
+  handledQueries: HandlerStats
   pendingCommands: { readonly context: string; readonly count: number }
   subscriptionsByQuery: SubscriptionCounts & { readonly context: string; readonly name: string }
   subscriptionsByComponent: ActivityRows['subscriptionsByQuery']
@@ -120,8 +120,8 @@ function toListedStream({ context, clientId, streamId, componentName }: ListedSt
 }
 
 /** Sums the timers over all callers. */
-function handledCounts(timers: TimerTable): HandledCount[] {
-  const counts = new Map<string, HandledCount>()
+function handledCounts(timers: TimerTable): HandlerStats[] {
+  const counts = new Map<string, HandlerStats>()
   for (const { context, request: name, target: clientId, count, totalMs } of timers.values()) {
     const key = `${context}\n${name}\n${clientId}`
     const sum = counts.get(key) ?? { context, name, clientId, count: 0, totalMs: 0 }

@@ -1,13 +1,13 @@
 import { MessageRouter } from '../handlers/message-router.js'
-import { type RouterOptions, type RouterPorts, RouterState } from '../handlers/router-state.js'
+import { type RouterDeps, type RouterOptions, RouterState } from '../handlers/router-state.js'
 import { CommandContext } from './command-context.js'
 import type { CommandHandlerStream } from './command-handler-stream.js'
 import type { CommandHandler, CommandReply, PendingCommand } from './pending-command.js'
 
 /** Forwards each command to one handler and the response to the caller, byte for byte. `CommandContext` does the routing. */
 export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerStream, CommandContext> {
-  constructor(options: RouterOptions, ports: RouterPorts) {
-    super(new RouterState('command', options, ports))
+  constructor(options: RouterOptions, deps: RouterDeps) {
+    super(new RouterState('command', options, deps))
   }
 
   /**

@@ -22,7 +22,7 @@ export interface RouterOptions {
   readonly scanIntervalMs: number
 }
 
-export interface RouterPorts {
+export interface RouterDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
@@ -32,7 +32,7 @@ export interface RouterPorts {
 }
 
 /** The state that all contexts of one router share: its dependencies, its statistics, and the messages counted against its limits. */
-export class RouterState<Options extends RouterOptions = RouterOptions> implements RouterPorts {
+export class RouterState<Options extends RouterOptions = RouterOptions> implements RouterDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
@@ -47,15 +47,15 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   constructor(
     readonly kind: MessageKind,
     readonly options: Options,
-    ports: RouterPorts
+    deps: RouterDeps
   ) {
-    this.clock = ports.clock
-    this.log = ports.log
-    this.randomId = ports.randomId
-    this.clients = ports.clients
-    this.handlers = ports.handlers
-    this.admission = ports.admission
-    this.stats = new MessageStats(ports.clock)
+    this.clock = deps.clock
+    this.log = deps.log
+    this.randomId = deps.randomId
+    this.clients = deps.clients
+    this.handlers = deps.handlers
+    this.admission = deps.admission
+    this.stats = new MessageStats(deps.clock)
     this.budget = new ByteBudget(options.heldBytesMax)
   }
 

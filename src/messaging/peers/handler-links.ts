@@ -2,9 +2,9 @@ import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import { nodeStoppingError } from '../admission.js'
 import type { ContextCloseReason } from '../context-close-reason.js'
+import { InboundLink, type InboundLinkDeps } from './inbound-link.js'
 import { LinkRetryQueue } from './link-retry-queue.js'
-import { OfferedHandlers, type OfferedHandlersPorts } from './offered-handlers.js'
-import { RemoteHandlers, type RemoteHandlersPorts } from './remote-handlers.js'
+import { OutboundLink, type OutboundLinkDeps } from './outbound-link.js'
 import type { ServedContexts } from './served-contexts.js'
 
 /** How long to wait for a node to report its handlers. After that, messages without a handler fail. */
@@ -12,10 +12,10 @@ const DISCOVERY_TIMEOUT_MS = 5_000
 /** Delay before a closed link is reopened. */
 const RETRY_MS = 250
 
-type RemotePorts = Omit<RemoteHandlersPorts, 'ready' | 'closed'>
-type OfferedPorts = Omit<OfferedHandlersPorts, 'closed'>
+type RemoteDeps = Omit<OutboundLinkDeps, 'ready' | 'closed'>
+type OfferedDeps = Omit<InboundLinkDeps, 'closed'>
 
-export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
+export interface HandlerLinksDeps extends RemoteDeps, OfferedDeps {
   readonly clock: Clock
   readonly served: ServedContexts
 }
@@ -23,9 +23,9 @@ export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
 /** Manages the links over which nodes use each other's handlers. For each context and peer, there is one outbound and one inbound link. */
 export class HandlerLinks {
   /** The outbound links, by context and node. */
-  readonly #remote = new Map<string, RemoteHandlers>()
+  readonly #remote = new Map<string, OutboundLink>()
   readonly #retryQueue = new LinkRetryQueue()
-  readonly #offered = new Set<OfferedHandlers>()
+  readonly #offered = new Set<InboundLink>()
   /** The timeouts for nodes that have not reported their handlers yet, by context and node. */
   readonly #discoveryTimeouts = new Map<string, Timer>()
   /**
@@ -36,9 +36,9 @@ export class HandlerLinks {
   #isWithdrawn = false
   readonly #retry: DelayedTask
 
-  constructor(private readonly ports: HandlerLinksPorts) {
-    this.#retry = new DelayedTask(ports.clock, () => this.#reconcile())
-    ports.served.onChange(() => this.#reconcile())
+  constructor(private readonly deps: HandlerLinksDeps) {
+    this.#retry = new DelayedTask(deps.clock, () => this.#reconcile())
+    deps.served.onChange(() => this.#reconcile())
   }
 
   /** Returns, for each outbound link, the number of messages that are queued because the node or the connection is slow. */
@@ -48,9 +48,9 @@ export class HandlerLinks {
 
   /** Accepts an inbound link from a node that wants to use the local handlers. */
   accept(call: StreamCall): StreamListener {
-    const offered = new OfferedHandlers(call, {
+    const offered = new InboundLink(call, {
       closed: closed => this.#offered.delete(closed),
-      ...this.ports
+      ...this.deps
     })
     this.#offered.add(offered)
     if (this.#isWithdrawn) offered.withdraw()
@@ -92,10 +92,10 @@ export class HandlerLinks {
     if (this.#retry.isStopped) return
     this.#retryQueue.releaseProbes()
     const desired = new Set<string>()
-    for (const [context, nodes] of this.ports.served.knownPeers) {
+    for (const [context, nodes] of this.deps.served.knownPeers) {
       for (const node of nodes) this.#startDiscovery(context, node)
     }
-    for (const [context, nodes] of this.ports.served.peers) {
+    for (const [context, nodes] of this.deps.served.peers) {
       for (const node of nodes) {
         const key = linkKey(context, node)
         desired.add(key)
@@ -109,13 +109,13 @@ export class HandlerLinks {
   }
 
   #open(context: string, node: string): void {
-    const remote = new RemoteHandlers(context, node, {
+    const remote = new OutboundLink(context, node, {
       ready: () => {
         this.#endDiscovery(context, node)
         this.#retryQueue.releaseAll(node)
       },
       closed: closed => this.#closed(closed),
-      ...this.ports
+      ...this.deps
     })
     this.#remote.set(linkKey(context, node), remote)
   }
@@ -130,7 +130,7 @@ export class HandlerLinks {
     this.#discoveryStarted.add(key)
     this.#discoveryTimeouts.set(
       key,
-      this.ports.clock.after(DISCOVERY_TIMEOUT_MS, () => this.#endDiscovery(context, node))
+      this.deps.clock.after(DISCOVERY_TIMEOUT_MS, () => this.#endDiscovery(context, node))
     )
     for (const awaited of this.#awaited(context)) awaited.startDiscovery()
   }
@@ -143,11 +143,11 @@ export class HandlerLinks {
   }
 
   #awaited(context: string): readonly { startDiscovery(): void; endDiscovery(): void }[] {
-    const { commands, queries } = this.ports
+    const { commands, queries } = this.deps
     return [commands.context(context).awaited, queries.context(context).awaited]
   }
 
-  #closed(remote: RemoteHandlers): void {
+  #closed(remote: OutboundLink): void {
     this.#remote.delete(linkKey(remote.context, remote.node))
     this.#retryQueue.add(remote.context, remote.node)
     this.#retry.schedule(RETRY_MS)

@@ -9,12 +9,12 @@ import type { Platform } from '../platform/platform.js'
 import type { ProcessorReports } from '../processor/processor-reports.js'
 import type { QueryRouter } from '../query/query-router.js'
 import { HandlerLinks } from './handler-links.js'
+import { HANDLER_LINK_PATH } from './outbound-link.js'
 import type { PeerOptions } from './peer-options.js'
 import { RemoteClients } from './remote-clients.js'
-import { HANDLER_LINK_PATH } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
-export interface PeerMessagingPorts {
+export interface PeerMessagingDeps {
   readonly clock: Clock
   readonly calls: NodeCalls
   readonly served: ServedContexts
@@ -37,17 +37,17 @@ export class PeerMessaging implements NodeService {
 
   constructor(
     options: PeerOptions,
-    private readonly ports: PeerMessagingPorts
+    private readonly deps: PeerMessagingDeps
   ) {
-    const rpc = new RpcClient(ports.calls, ports.clock)
+    const rpc = new RpcClient(deps.calls, deps.clock)
     this.rpc = rpc
-    this.links = new HandlerLinks({ ...ports, options, nodeLeaving: node => this.loads.markLeaving(node) })
-    this.loads = new NodeLoads({ ...ports, rpc }, options.loadIntervalMs, options.loadDelayMs)
-    this.clients = new RemoteClients({ ...ports, rpc })
+    this.links = new HandlerLinks({ ...deps, options, nodeLeaving: node => this.loads.markLeaving(node) })
+    this.loads = new NodeLoads({ ...deps, rpc }, options.loadIntervalMs, options.loadDelayMs)
+    this.clients = new RemoteClients({ ...deps, rpc })
   }
 
   get methods(): NodeService['methods'] {
-    const { admission, clients } = this.ports
+    const { admission, clients } = this.deps
     return [
       {
         path: HANDLER_LINK_PATH,
@@ -56,7 +56,7 @@ export class PeerMessaging implements NodeService {
         open: call => this.links.accept(call)
       },
       rpcHandler(LOAD_RPC, () => ({ counts: countClients(clients), isLeaving: admission.isLeaving })),
-      ...activityMethods(this.ports),
+      ...activityMethods(this.deps),
       ...this.clients.methods()
     ]
   }

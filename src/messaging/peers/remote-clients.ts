@@ -35,7 +35,7 @@ interface ReconnectRequest {
   readonly context?: string | undefined
 }
 
-export interface RemoteClientsPorts {
+export interface RemoteClientsDeps {
   readonly rpc: RpcClient
   readonly served: ServedContexts
   readonly platform: Platform
@@ -46,12 +46,12 @@ export interface RemoteClientsPorts {
 
 /** Collects event processor reports from clients on other nodes, and sends instructions to those clients. */
 export class RemoteClients implements RemoteProcessors {
-  constructor(private readonly ports: RemoteClientsPorts) {}
+  constructor(private readonly deps: RemoteClientsDeps) {}
 
   async reports(
-    nodes = this.ports.served.otherNodes
+    nodes = this.deps.served.otherNodes
   ): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
-    const { responses, failed } = await this.ports.rpc.broadcast(nodes, ClientsRpc.processors, {})
+    const { responses, failed } = await this.deps.rpc.broadcast(nodes, ClientsRpc.processors, {})
     const reports = [...responses].flatMap(([node, nodeReports]) =>
       nodeReports.map(({ client, info }) => ({
         client: { ...client, tags: new Map(Object.entries(client.tags)), node },
@@ -67,12 +67,12 @@ export class RemoteClients implements RemoteProcessors {
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
     const streams = clients.map(({ streamId }) => streamId)
-    return this.ports.rpc.call(node, ClientsRpc.instruct, { streams, request }, this.ports.instructMs)
+    return this.deps.rpc.call(node, ClientsRpc.instruct, { streams, request }, this.deps.instructMs)
   }
 
   /** Asks the other nodes to make a client reconnect. Returns false if none of the responding nodes has the client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
-    const { rpc, served } = this.ports
+    const { rpc, served } = this.deps
     const { responses } = await rpc.broadcast(served.otherNodes, ClientsRpc.reconnect, {
       clientId,
       reason,
@@ -83,7 +83,7 @@ export class RemoteClients implements RemoteProcessors {
 
   /** Returns the rpc methods that serve the same requests from other nodes for this node's clients. */
   methods(): readonly UnaryMethod[] {
-    const { platform, processors } = this.ports
+    const { platform, processors } = this.deps
     return [
       rpcHandler(ClientsRpc.processors, () => [...processors.all()].map(toReportJson)),
       rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>

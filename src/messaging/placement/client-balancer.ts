@@ -15,7 +15,7 @@ export interface BalancingOptions {
   readonly rateMs: number
 }
 
-export interface ClientBalancerPorts {
+export interface ClientBalancerDeps {
   readonly clock: Clock
   /** The name of this node. */
   readonly node: string
@@ -37,10 +37,10 @@ export class ClientBalancer {
 
   constructor(
     private readonly options: BalancingOptions,
-    private readonly ports: ClientBalancerPorts
+    private readonly deps: ClientBalancerDeps
   ) {
     if (!options.enabled) return
-    const { clock } = ports
+    const { clock } = deps
     this.#timer = clock.after(options.delayMs, () => {
       this.#timer = clock.every(options.intervalMs, () => this.#rebalance())
       this.#rebalance()
@@ -52,21 +52,21 @@ export class ClientBalancer {
   }
 
   #rebalance(): void {
-    const { clients, clock, served } = this.ports
+    const { clients, clock, served } = this.deps
     if (clock.monotonicMs() - this.#movedAtMs < this.options.rateMs) return
     for (const [context, local] of groupBy(clients.all(), client => client.context)) {
       if (!served.peers.get(context)?.length) continue
       for (const client of this.#selectClients(context, local)) {
         this.#movedAtMs = clock.monotonicMs()
         this.moved++
-        this.ports.moves.move(client.clientId, 'another node has fewer clients', context)
+        this.deps.moves.move(client.clientId, 'another node has fewer clients', context)
       }
     }
   }
 
   /** Selects the clients to move. The longest-connected clients go first, so that no client is moved twice in a row. */
   #selectClients(context: string, connected: readonly ConnectedClient[]): ConnectedClient[] {
-    const { clients, node, placement } = this.ports
+    const { clients, node, placement } = this.deps
     const local = connected.filter(client => !clients.isMoving(client.clientId))
     const moving: ConnectedClient[] = []
     const candidates = placement.candidates(context, '')

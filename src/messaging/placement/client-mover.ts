@@ -10,7 +10,7 @@ const POLL_INTERVAL_MS = 20
 /** If a client is still connected this long after the reconnect request, delivery to it resumes. */
 const RESUME_AFTER_MS = 10_000
 
-export interface ClientMoverPorts {
+export interface ClientMoverDeps {
   readonly clock: Clock
   readonly clients: ClientRegistry
   readonly commands: CommandRouter
@@ -32,11 +32,11 @@ interface MovingHandler {
 export class ClientMover {
   readonly #timers = new Set<Timer>()
 
-  constructor(private readonly ports: ClientMoverPorts) {}
+  constructor(private readonly deps: ClientMoverDeps) {}
 
   /** Moves all connections of a client, or only those for `context` if it is given. */
   move(clientId: string, reason: string, context?: string): void {
-    const { clients, clock, platform } = this.ports
+    const { clients, clock, platform } = this.deps
     clients.markMoving(clientId)
     const handlers = this.#handlers(clientId, context)
     for (const { queue } of handlers) queue.pause()
@@ -60,7 +60,7 @@ export class ClientMover {
   }
 
   #handlers(clientId: string, context?: string): MovingHandler[] {
-    const { commands, queries } = this.ports
+    const { commands, queries } = this.deps
     const matches = (stream: { clientId: string; context: string }) =>
       stream.clientId === clientId && (context ?? stream.context) === stream.context
     return [
@@ -79,7 +79,7 @@ export class ClientMover {
   }
 
   #after(delayMs: number, step: () => void): void {
-    const timer = this.ports.clock.after(delayMs, () => {
+    const timer = this.deps.clock.after(delayMs, () => {
       this.#timers.delete(timer)
       step()
     })

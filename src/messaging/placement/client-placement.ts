@@ -5,7 +5,7 @@ import type { ClientNode, ServedContexts } from '../peers/served-contexts.js'
 import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 
-export interface ClientPlacementPorts {
+export interface ClientPlacementDeps {
   /** The name of this node. */
   readonly node: string
   readonly served: ServedContexts
@@ -20,8 +20,8 @@ export type NodeWithLoad = ClientNode & NodeCandidate
 
 /** Decides which node a client should connect to. */
 export class ClientPlacement {
-  constructor(private readonly ports: ClientPlacementPorts) {
-    const { clients, loads, node } = ports
+  constructor(private readonly deps: ClientPlacementDeps) {
+    const { clients, loads, node } = deps
     clients.addListener({ clientConnected: ({ context }) => loads?.arrived(node, context) })
   }
 
@@ -33,7 +33,7 @@ export class ClientPlacement {
     context: string,
     client: Pick<ClientDescription, 'tags' | 'componentName'>
   ): ClientNode | undefined {
-    const { admission, loads, node, served } = this.ports
+    const { admission, loads, node, served } = this.deps
     if (!served.isInCluster) {
       admission.checkHandlerStream(context)
       return undefined
@@ -50,7 +50,7 @@ export class ClientPlacement {
 
   /** Returns the nodes that accept clients of the context, with their client counts. Throws AXONIQ-1302 for an unknown context. */
   candidates(context: string, component: string): NodeWithLoad[] {
-    const { admission, clients, loads, node, served } = this.ports
+    const { admission, clients, loads, node, served } = this.deps
     const nodes = served.nodesOf(context)
     if (nodes === undefined) {
       const message = `Context "${context}" does not exist. Create it, or correct the context in the client's configuration.`

@@ -29,7 +29,7 @@ interface Expected {
   readonly untilMs: number
 }
 
-export interface NodeLoadsPorts {
+export interface NodeLoadsDeps {
   readonly clock: Clock
   readonly rpc: RpcClient
   readonly served: ServedContexts
@@ -42,13 +42,13 @@ export class NodeLoads {
   #timer: Timer
 
   constructor(
-    private readonly ports: NodeLoadsPorts,
+    private readonly deps: NodeLoadsDeps,
     private readonly intervalMs: number,
     delayMs: number
   ) {
-    ports.served.onChange(() => this.#removeDisconnected())
-    this.#timer = ports.clock.after(delayMs, () => {
-      this.#timer = ports.clock.every(intervalMs, () => void this.#poll())
+    deps.served.onChange(() => this.#removeDisconnected())
+    this.#timer = deps.clock.after(delayMs, () => {
+      this.#timer = deps.clock.every(intervalMs, () => void this.#poll())
       void this.#poll()
     })
   }
@@ -69,7 +69,7 @@ export class NodeLoads {
 
   /** Returns the number of clients that were recently directed to a node and may be missing from its reported count. */
   expectedAt(node: string, context: string): number {
-    const nowMs = this.ports.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     return this.#expected.filter(
       client => client.untilMs > nowMs && client.node === node && client.context === context
     ).length
@@ -77,7 +77,7 @@ export class NodeLoads {
 
   /** Records that a client was directed to a node. */
   expect(node: string, context: string): void {
-    const nowMs = this.ports.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     this.#expected = this.#expected.filter(({ untilMs }) => untilMs > nowMs).slice(1 - EXPECTED_MAX)
     this.#expected.push({ node, context, untilMs: nowMs + EXPECTED_MS })
   }
@@ -94,12 +94,12 @@ export class NodeLoads {
 
   /** Discards the loads of disconnected nodes, so that a returning node must report again before it receives clients. */
   #removeDisconnected(): void {
-    const connected = new Set(this.ports.served.otherNodes)
+    const connected = new Set(this.deps.served.otherNodes)
     for (const node of this.#loads.keys()) if (!connected.has(node)) this.#loads.delete(node)
   }
 
   async #poll(): Promise<void> {
-    const { rpc, served } = this.ports
+    const { rpc, served } = this.deps
     const before = new Map(this.#loads)
     const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
     for (const [node, load] of responses) {

@@ -7,7 +7,7 @@ import type { ProcessorReports } from '../processor/processor-reports.js'
 import type { Instructions } from './instructions.js'
 import type { Topology } from './topology.js'
 
-export interface ClientSessionPorts {
+export interface ClientSessionDeps {
   readonly clock: Clock
   readonly clients: ClientRegistry
   readonly processors: ProcessorReports
@@ -25,7 +25,7 @@ export class ClientSession {
   constructor(
     readonly context: string,
     private readonly out: OutboundStream,
-    private readonly ports: ClientSessionPorts,
+    private readonly deps: ClientSessionDeps,
     private readonly onClosed: () => void
   ) {}
 
@@ -55,31 +55,31 @@ export class ClientSession {
   /** Registers the client. Repeated registrations are ignored. */
   register(description: ClientDescription): void {
     if (this.#isClosed || this.#client !== undefined) return
-    this.#client = this.ports.clients.connect(this.context, description)
+    this.#client = this.deps.clients.connect(this.context, description)
   }
 
   processorInfo(info: EventProcessorInfo): void {
-    if (this.#client !== undefined) this.ports.processors.put(this.#client, info)
+    if (this.#client !== undefined) this.deps.processors.put(this.#client, info)
   }
 
   heartbeat(): void {
-    if (this.#client !== undefined) this.#lastHeartbeatMs = this.ports.clock.monotonicMs()
+    if (this.#client !== undefined) this.#lastHeartbeatMs = this.deps.clock.monotonicMs()
   }
 
   ack(ack: InstructionAck): void {
-    if (this.#client !== undefined) this.ports.instructions.ack(this, ack)
+    if (this.#client !== undefined) this.deps.instructions.ack(this, ack)
   }
 
   result(result: InstructionResult): void {
-    if (this.#client !== undefined) this.ports.instructions.result(this, result)
+    if (this.#client !== undefined) this.deps.instructions.result(this, result)
   }
 
   subscribeTopology(): void {
-    if (this.#client !== undefined) this.ports.topology.subscribe(this)
+    if (this.#client !== undefined) this.deps.topology.subscribe(this)
   }
 
   unsubscribeTopology(): void {
-    this.ports.topology.unsubscribe(this)
+    this.deps.topology.unsubscribe(this)
   }
 
   /** Sends a message. Returns false on backpressure, or if the session is closed. */
@@ -93,19 +93,19 @@ export class ClientSession {
   /** Resumes sending after the transport has drained. */
   resume(): void {
     this.#hasBackpressure = false
-    if (!this.#isClosed) this.ports.topology.resume(this)
+    if (!this.#isClosed) this.deps.topology.resume(this)
   }
 
   /** Cleans up after the call has ended, and unregisters the client. */
   close(reason: string): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.ports.topology.unsubscribe(this)
+    this.deps.topology.unsubscribe(this)
     this.onClosed()
     if (this.#client === undefined) return
-    this.ports.processors.drop(this.#client)
-    this.ports.clients.disconnect(this.#client, reason)
-    this.ports.instructions.disconnected(this)
+    this.deps.processors.drop(this.#client)
+    this.deps.clients.disconnect(this.#client, reason)
+    this.deps.instructions.disconnected(this)
   }
 
   /** Closes the session and ends the call, with `error` if one is given. */

@@ -9,7 +9,7 @@ export function supportsHeartbeats(version: string): boolean {
 }
 
 /** Returns whether a client library of this version reports the results of instructions. */
-export function reportsResults(version: string): boolean {
+export function supportsInstructionResults(version: string): boolean {
   return matchesAny(version, RESULT_VERSIONS)
 }
 

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
 import { PlatformOutboundInstruction } from '../../wire/generated/control.js'
 import { encodeMessage, isErrorCode, ServerError } from '../../wire/index.js'
-import { reportsResults } from './client-version.js'
+import { supportsInstructionResults } from './client-version.js'
 
 /** The content of an instruction to a client: one member of the `oneof` in `PlatformOutboundInstruction`. */
 export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
@@ -95,7 +95,8 @@ export class Instructions {
    */
   ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
     if (!success) this.#recordResponse(instructionId, target, toServerError(target, error))
-    else if (!reportsResults(target.version)) this.#recordResponse(instructionId, target, 'accepted')
+    else if (!supportsInstructionResults(target.version))
+      this.#recordResponse(instructionId, target, 'accepted')
   }
 
   disconnected(target: InstructionTarget): void {

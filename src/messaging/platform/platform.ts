@@ -2,7 +2,7 @@ import { ServerError } from '../../wire/index.js'
 import { type Admission, nodeStoppingError } from '../admission.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import { ClientSession, type ClientSessionPorts } from './client-session.js'
+import { ClientSession, type ClientSessionDeps } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
 import type { InstructionOutcome } from './instructions.js'
 import { encodeInstruction, type InstructionRequest } from './instructions.js'
@@ -13,7 +13,7 @@ export interface PlatformListener {
   reconnectRequested?(client: ConnectedClient, reason: string): void
 }
 
-export interface PlatformPorts extends ClientSessionPorts {
+export interface PlatformDeps extends ClientSessionDeps {
   readonly admission: Admission
   /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
@@ -29,11 +29,11 @@ export class Platform {
 
   constructor(
     private readonly heartbeat: HeartbeatOptions,
-    private readonly ports: PlatformPorts
+    private readonly deps: PlatformDeps
   ) {
     this.#heartbeats = new HeartbeatMonitor(
       heartbeat,
-      ports.clock,
+      deps.clock,
       () => this.#sessions,
       session => this.#heartbeatTimedOut(session)
     )
@@ -44,8 +44,8 @@ export class Platform {
   }
 
   openStream(context: string, out: OutboundStream): ClientSession {
-    this.ports.admission.checkClient(context)
-    const session: ClientSession = new ClientSession(context, out, this.ports, () =>
+    this.deps.admission.checkClient(context)
+    const session: ClientSession = new ClientSession(context, out, this.deps, () =>
       this.#sessions.delete(session)
     )
     this.#sessions.add(session)
@@ -68,7 +68,7 @@ export class Platform {
       const message = `A client disconnected before it received the instruction ${request.$case}. Retry when the client has reconnected.`
       return Promise.reject(new ServerError('AXONIQ-6001', message))
     }
-    return this.ports.instructions.send(targets, request)
+    return this.deps.instructions.send(targets, request)
   }
 
   /** Asks a client to reconnect, in one context or in all. Returns false if the client is not connected to this node. */
@@ -77,7 +77,7 @@ export class Platform {
     for (const session of this.#sessions) {
       if (session.client?.clientId !== clientId || (context ?? session.context) !== session.context) continue
       isConnected = true
-      this.ports.clients.markMoving(clientId)
+      this.deps.clients.markMoving(clientId)
       session.write(RECONNECT)
       for (const listener of this.#listeners) listener.reconnectRequested?.(session.client, reason)
     }
@@ -92,7 +92,7 @@ export class Platform {
 
   stop(): void {
     this.#heartbeats.stop()
-    this.ports.instructions.stop()
+    this.deps.instructions.stop()
     for (const session of [...this.#sessions]) session.terminate('server stopped', nodeStoppingError())
   }
 
@@ -108,7 +108,7 @@ export class Platform {
     const error = new ServerError('AXONIQ-0001', message)
     for (const listener of this.#listeners) listener.clientTimedOut?.(client, timeoutMs)
     session.terminate('inactivity timeout', error)
-    if (this.ports.clients.streams(client.context, client.clientId).size > 0) return
-    this.ports.closeHandlers(client.context, client.clientId, 'inactivity timeout', error)
+    if (this.deps.clients.streams(client.context, client.clientId).size > 0) return
+    this.deps.closeHandlers(client.context, client.clientId, 'inactivity timeout', error)
   }
 }

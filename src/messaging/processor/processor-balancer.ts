@@ -38,9 +38,9 @@ export class ProcessorBalancer {
 
   constructor(
     private readonly processors: EventProcessors,
-    private readonly ports: { readonly clock: Clock; readonly log: Logger }
+    private readonly deps: { readonly clock: Clock; readonly log: Logger }
   ) {
-    this.#nextRound = new DelayedTask(ports.clock, async () => {
+    this.#nextRound = new DelayedTask(deps.clock, async () => {
       await this.#round(this.#plan!.assignedToThisNode())
       this.#nextRound.schedule(ROUND_MS)
     })
@@ -112,10 +112,10 @@ export class ProcessorBalancer {
     this.stats.attempts++
     try {
       await this.processors.balance(status, THREAD_NUMBER)
-      this.ports.log.info(fields, 'asked clients to release segments to balance an event processor')
+      this.deps.log.info(fields, 'asked clients to release segments to balance an event processor')
     } catch (error) {
       this.stats.failures++
-      this.ports.log.warn(
+      this.deps.log.warn(
         { ...fields, reason: reasonOf(error) },
         'failed to balance an event processor; will retry'
       )

@@ -1,6 +1,6 @@
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { MessageRouter } from '../handlers/message-router.js'
-import type { RouterPorts } from '../handlers/router-state.js'
+import type { RouterDeps } from '../handlers/router-state.js'
 import type { SubscriptionCall } from '../subscription/subscription-call.js'
 import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
 import type { ActiveQuery } from './active-query.js'
@@ -13,8 +13,8 @@ import { SharedQueryState } from './shared-query-state.js'
 
 /** Forwards each query to one handler per component, and the responses and updates to the caller, without decoding payloads. */
 export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContext> {
-  constructor(options: QueryOptions, ports: RouterPorts) {
-    super(new SharedQueryState('query', options, ports))
+  constructor(options: QueryOptions, deps: RouterDeps) {
+    super(new SharedQueryState('query', options, deps))
   }
 
   /** Total size of the queries and subscription queries in progress on this node. */

@@ -12,7 +12,7 @@ import {
   noNodeError,
   outcomeUnknownError
 } from './forwarding-errors.js'
-import type { NodeSearch } from './node-search.js'
+import type { TargetResolver } from './target-resolver.js'
 
 /** Larger calls use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
@@ -32,7 +32,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
 
   constructor(
     call: Call,
-    protected readonly search: NodeSearch
+    protected readonly search: TargetResolver
   ) {
     super(call)
     this.#forwarding = search.forwarding

@@ -6,8 +6,8 @@ import type {
   StreamMethod
 } from '../../wire/grpc/index.js'
 import type { ForwardingContext } from './forwarding-context.js'
-import { NodeSearch } from './node-search.js'
 import { RetryableCall } from './retryable-call.js'
+import { TargetResolver } from './target-resolver.js'
 
 /** Wraps a client-streaming method so that its calls are routed to the serving node and retried where that is safe. */
 export function retryableClientStream(
@@ -17,7 +17,7 @@ export function retryableClientStream(
 ): StreamMethod {
   return {
     ...method,
-    open: call => new RetryableStream(method, call, new NodeSearch(call.context, route, forwarding))
+    open: call => new RetryableStream(method, call, new TargetResolver(call.context, route, forwarding))
   }
 }
 
@@ -37,7 +37,7 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
   constructor(
     private readonly method: StreamMethod,
     call: StreamCall,
-    search: NodeSearch
+    search: TargetResolver
   ) {
     super(call, search)
     this.#repeatable = method.repeatable?.(call)

@@ -1,7 +1,7 @@
 import type { CallRoute, UnaryCall, UnaryMethod } from '../../wire/grpc/index.js'
 import type { ForwardingContext } from './forwarding-context.js'
-import { NodeSearch } from './node-search.js'
 import { RetryableCall } from './retryable-call.js'
+import { TargetResolver } from './target-resolver.js'
 
 /** Wraps a unary method so that its calls are routed to the serving node and retried where that is safe. */
 export function retryableUnary(
@@ -12,7 +12,7 @@ export function retryableUnary(
   return {
     ...method,
     handle(request, call) {
-      const search = new NodeSearch(call.context, route, forwarding)
+      const search = new TargetResolver(call.context, route, forwarding)
       // The local replica can respond, so the call never needs to be forwarded.
       if (route === 'store' && search.isLocal) method.handle(request, call)
       else new RetryableUnary(method, call, search, request).start()
@@ -26,7 +26,7 @@ class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
   constructor(
     private readonly method: UnaryMethod,
     call: UnaryCall,
-    search: NodeSearch,
+    search: TargetResolver,
     request: Buffer
   ) {
     super(call, search)

@@ -8,9 +8,9 @@ import {
   streamLostError,
   streamMovedError
 } from './forwarding-errors.js'
-import { NodeSearch } from './node-search.js'
 import { ObservedStream } from './observed-stream.js'
 import { StreamProxy } from './stream-proxy.js'
+import { TargetResolver } from './target-resolver.js'
 
 /** Wraps a server-streaming or bidirectional method so that its calls are served locally or proxied to the serving node. */
 export function routedStream(
@@ -21,7 +21,7 @@ export function routedStream(
   return {
     ...method,
     open(call) {
-      const search = new NodeSearch(call.context, route, forwarding)
+      const search = new TargetResolver(call.context, route, forwarding)
       if (method.placeOf === undefined && !method.isEndless && search.isLocal) return method.open(call)
       return new RoutedStream(method, call, search)
     }
@@ -41,7 +41,7 @@ class RoutedStream implements StreamListener {
   constructor(
     private readonly method: StreamMethod,
     private readonly call: StreamCall,
-    private readonly search: NodeSearch
+    private readonly search: TargetResolver
   ) {}
 
   onMessage(message: Buffer): void {

@@ -2,14 +2,14 @@ import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
 import { isTrue, keyOf, textOf, type Value } from '../values/value.js'
 import { type Accumulator, AGGREGATES } from './aggregates.js'
-import { type Cells, EVENT_COLUMNS } from './event-columns.js'
+import { type ColumnReader, EVENT_COLUMNS } from './event-columns.js'
 import { FUNCTIONS, type QueryFunction } from './functions.js'
 
 /**
  * Evaluates an expression for one row. Aggregate functions keep their state in `accumulators`, so pass the same initially empty array for
  * all rows of a group.
  */
-export type Evaluate = (cells: Cells, accumulators: Accumulator[]) => Value
+export type Evaluate = (cells: ColumnReader, accumulators: Accumulator[]) => Value
 
 /** Compiles terms into closures; query text is never executed as code. Both compilation and evaluation can throw a `QueryError`. */
 export class Compiler {

@@ -3,7 +3,7 @@ import { numeric, parseNumber } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
 
 /** Returns a row's value for a column name. */
-export type Cells = (column: string) => Value
+export type ColumnReader = (column: string) => Value
 
 const DATE_MS_MAX = 8.64e15
 
@@ -26,7 +26,7 @@ const READERS: Readonly<Record<string, (content: EventContent, token: number) =>
 export const EVENT_COLUMNS: readonly string[] = Object.keys(READERS)
 
 /** Presents an event as a row. Each column is computed on access. */
-export function eventCells(content: EventContent, token: number): Cells {
+export function eventColumnReader(content: EventContent, token: number): ColumnReader {
   return column => READERS[column]!(content, token)
 }
 

@@ -1,4 +1,4 @@
-import type { Cells } from '../expressions/event-columns.js'
+import type { ColumnReader } from '../expressions/event-columns.js'
 import type { Value } from '../values/value.js'
 
 /** Identifies a row by an event's token or by a group's keys. */
@@ -11,7 +11,7 @@ export interface RowId {
 export interface Row {
   readonly id: RowId
   readonly sort: Value[]
-  readonly cells: Cells
+  readonly cells: ColumnReader
 }
 
 /** Receives the changes to a result table. */

@@ -1,7 +1,7 @@
 import { ServerError } from '../../wire/index.js'
 import { type Accumulator, AGGREGATES } from '../expressions/aggregates.js'
 import { aliasOf, Compiler, checkArity } from '../expressions/compiler.js'
-import type { Cells } from '../expressions/event-columns.js'
+import type { ColumnReader } from '../expressions/event-columns.js'
 import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
 import { isTrue, keyOf, type Value } from '../values/value.js'
@@ -139,7 +139,7 @@ function compileAll(terms: readonly Term[], columns: readonly string[]) {
   const compiler = new Compiler(columns)
   const compiled = terms.map(term => compiler.compile(term))
   const sharedAccumulators: Accumulator[] = []
-  return (cells: Cells, accumulators = sharedAccumulators) =>
+  return (cells: ColumnReader, accumulators = sharedAccumulators) =>
     compiled.map(evaluate => evaluate(cells, accumulators))
 }
 
@@ -154,6 +154,6 @@ function columnsOf(terms: readonly Term[]): string[] {
   return [...names]
 }
 
-function cellsOf(columns: readonly string[], values: readonly Value[]): Cells {
+function cellsOf(columns: readonly string[], values: readonly Value[]): ColumnReader {
   return column => values[columns.indexOf(column)] ?? null
 }

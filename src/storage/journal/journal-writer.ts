@@ -14,7 +14,7 @@ import { ManifestWriter, ScratchBuffer, WriteLayout, writeBytesMax } from './wri
 const BLOCKING_WRITE_BYTES = 256 * 1024
 const FILL_BYTES = 256 * 1024
 
-export interface JournalWriterDependencies {
+export interface JournalWriterDeps {
   readonly files: JournalFiles
   readonly tail: TailRing
   readonly groups: Map<number, GroupIndex>
@@ -45,7 +45,7 @@ export class JournalWriter {
 
   constructor(
     private readonly options: JournalOptions,
-    private readonly dependencies: JournalWriterDependencies
+    private readonly dependencies: JournalWriterDeps
   ) {
     this.#reserve = new ReserveFile(options)
     this.#manifests = new ManifestWriter(dependencies.groups)

@@ -14,7 +14,7 @@ import { IndexedReader } from './read/indexed-reader.js'
 import { scanSealed } from './read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions, SegmentRecovery } from './recovery/segment-recovery.js'
 import { SegmentIntegrity } from './repair/segment-integrity.js'
-import { SegmentViews } from './repair/segment-views.js'
+import { VirtualSegments } from './repair/virtual-segments.js'
 import type { Segment } from './segment.js'
 import { SegmentList } from './segment-list.js'
 import { summaryOf } from './segment-summary.js'
@@ -60,7 +60,7 @@ export class EventSegments {
   readonly retention: SegmentRetention
   readonly versions: SegmentVersions
   readonly integrity: SegmentIntegrity
-  readonly views: SegmentViews
+  readonly views: VirtualSegments
   readonly #list: SegmentList
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
@@ -110,7 +110,7 @@ export class EventSegments {
       reopenWriter: segment => this.#writer.reopen(segment),
       failWriter: error => this.#writer.fail(error)
     })
-    this.views = SegmentViews.of(this.#list, this.#blocks, this.integrity.source)
+    this.views = VirtualSegments.of(this.#list, this.#blocks, this.integrity.source)
   }
 
   /**

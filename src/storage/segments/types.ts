@@ -106,7 +106,7 @@ export interface OffloadedRead {
 export type OffloadedReader = (read: OffloadedRead) => Promise<void>
 
 /** Replacement content for events that readers must already see, although the files have not been rewritten yet. */
-export interface Corrections {
+export interface EventOverlay {
   /** Returns false if no event with `from` ≤ token < `to` needs a correction. */
   covers(from: number, to: number): boolean
   /** Returns the leading events of the run, at least one, with corrections applied. */

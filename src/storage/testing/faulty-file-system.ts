@@ -27,7 +27,7 @@ type DirectoryChange =
   | { readonly kind: 'remove'; readonly path: string }
 
 /** Reports that an operation has removed or overwritten the byte range `from` to `to` (exclusive) of a file. */
-export interface Destruction {
+export interface DestructiveOperation {
   readonly operation: 'remove' | 'rename' | 'truncate' | 'write'
   readonly path: string
   /** The content of the whole file before the operation. */
@@ -58,7 +58,7 @@ export class FaultyFileSystem implements FileSystem {
   #fault: ((operation: Operation, path: string) => Error | undefined) | undefined
   spaceBytes: number
   /** Called immediately after each operation that destroys non-zero bytes. */
-  onDestruction: ((destruction: Destruction) => void) | undefined
+  onDestruction: ((destruction: DestructiveOperation) => void) | undefined
 
   constructor(options: FaultyFileSystemOptions) {
     this.#random = new SeededRandom(options.seed)
@@ -295,7 +295,7 @@ export class FaultyFileSystem implements FileSystem {
 
   /** Call this before an operation, and call the returned function after it. Returns undefined if there is nothing to report. */
   #watch(
-    operation: Destruction['operation'],
+    operation: DestructiveOperation['operation'],
     path: string,
     file = this.#files.get(path),
     from = 0,

@@ -3,12 +3,12 @@ import { ServerError } from '../server-error.js'
 import type { GrpcMethod } from './service-api.js'
 
 /** The kind of traffic that a call carries. Backup nodes serve events but, by default, not messages. */
-export type ContextUse = 'messages' | 'events'
+export type TrafficKind = 'messages' | 'events'
 
 /** Decides which contexts clients may use on this node. If no plugin provides it, all contexts are allowed. */
 export interface ContextGate {
   /** Returns the error with which to reject the call, or undefined if this node serves or forwards it. */
-  refusal(context: string, use: ContextUse): ServerError | undefined
+  refusal(context: string, use: TrafficKind): ServerError | undefined
 }
 
 export const ContextGate = token<ContextGate>('wire/ContextGate@2')

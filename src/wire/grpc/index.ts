@@ -1,5 +1,5 @@
 export { ERROR_CODE_TRAILER, toCallStatus } from './call-status.js'
-export { ContextGate, type ContextUse, contextRefusal, unknownContextError } from './context-gate.js'
+export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { type LocalCaller, LocalCallRoutes, LocalCalls } from './local-calls.js'
 export { MemoryQuota } from './memory-quota.js'
 export { listMethod, unaryMethod } from './methods.js'

@@ -1,28 +1,32 @@
 import t from 'tap'
 import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
 import type {
-  ClusterFacts,
-  ContextFacts,
-  MemberFacts,
+  ClusterObservation,
+  ContextObservation,
+  MemberObservation,
   MemberState
-} from '../../../src/cluster/health/facts.js'
+} from '../../../src/cluster/health/observation.js'
 
 const PORTS = { grpcPort: 8124, httpPort: 8024, grpcInternalPort: 8224 }
-const p = (node: string, state: MemberState = 'healthy'): MemberFacts => ({ node, role: 'PRIMARY', state })
-const backup = (node: string, state: MemberState = 'healthy'): MemberFacts => ({
+const p = (node: string, state: MemberState = 'healthy'): MemberObservation => ({
+  node,
+  role: 'PRIMARY',
+  state
+})
+const backup = (node: string, state: MemberState = 'healthy'): MemberObservation => ({
   node,
   role: 'ACTIVE_BACKUP',
   state
 })
 
-function context(name: string, leader: string | null, ...members: MemberFacts[]): ContextFacts {
+function context(name: string, leader: string | null, ...members: MemberObservation[]): ContextObservation {
   const primaries = members.filter(({ role, state }) => role === 'PRIMARY' && state !== 'catchingUp').length
   const backupsNeeded = members.some(({ role }) => role === 'ACTIVE_BACKUP') ? 1 : 0
   return { context: name, leader, primaries, backupsNeeded, members }
 }
 
 /** Builds the cluster facts. A node that is unreachable or empty in any context has that state in the node list too. */
-function cluster(...contexts: ContextFacts[]): ClusterFacts {
+function cluster(...contexts: ContextObservation[]): ClusterObservation {
   const members = contexts.flatMap(({ members }) => members)
   const nodes = [...new Set(members.map(({ node }) => node))].map(name => {
     const is = (expected: MemberState) =>
@@ -41,7 +45,8 @@ function cluster(...contexts: ContextFacts[]): ClusterFacts {
   return { node: 'a', nodes, contexts }
 }
 
-const evaluate = (...contexts: ContextFacts[]) => new HealthEvaluator().evaluate(cluster(...contexts), 1000)
+const evaluate = (...contexts: ContextObservation[]) =>
+  new HealthEvaluator().evaluate(cluster(...contexts), 1000)
 
 t.test('the cluster is healthy only if every member is healthy', async t => {
   const well = { severity: 'works', findings: [] }
@@ -64,7 +69,8 @@ t.test('the cluster is healthy only if every member is healthy', async t => {
 })
 
 t.test('reports whether one more failure would block a context', async t => {
-  const meaning = (...members: MemberFacts[]) => evaluate(context('x', 'a', ...members)).findings[0]?.meaning
+  const meaning = (...members: MemberObservation[]) =>
+    evaluate(context('x', 'a', ...members)).findings[0]?.meaning
   const atRisk = 'Service is not affected, but one more node failure would block appends to x'
   t.equal(meaning(p('a'), p('b'), p('c', 'unreachable')), atRisk)
   t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'unreachable')), 'Service is not affected')
@@ -93,7 +99,7 @@ t.test('after a quorum loss, names the nodes that can restore the quorum', async
 
 t.test('offers recovery of a single context only while _admin has a quorum', async t => {
   const lost = context('x', null, p('a'), p('b', 'unreachable'))
-  const remedy = (admin: ContextFacts) =>
+  const remedy = (admin: ContextObservation) =>
     evaluate(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
   t.match(remedy(context('_admin', 'a', p('a'))), /continue-alone -c x -S/)
   t.match(
@@ -117,7 +123,7 @@ t.test(
 )
 
 t.test('proposes a survivor that has the offloaded events', async t => {
-  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
+  const secondary: MemberObservation = { node: 's', role: 'SECONDARY', state: 'healthy' }
   const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'unreachable'), secondary)
   const { findings } = evaluate(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
@@ -185,7 +191,7 @@ t.test(
 
 t.test('keeps the start time of a finding even if its cause changes', async t => {
   const evaluator = new HealthEvaluator()
-  const sinceAt = (nowMs: number, ...members: MemberFacts[]) =>
+  const sinceAt = (nowMs: number, ...members: MemberObservation[]) =>
     evaluator.evaluate(cluster(context('x', null, ...members)), nowMs).findings[0]?.since
   t.equal(sinceAt(1000, p('a'), p('b')), 1000)
   t.equal(sinceAt(5000, p('a'), p('b', 'unreachable')), 1000)
@@ -215,13 +221,13 @@ t.test('a node that is configured to join a cluster automatically reports why it
 })
 
 t.test('counts intact events only on replicas that are reachable and store those events', async t => {
-  const corrupt = (member: MemberFacts, ...ranges: [number, number][]): MemberFacts => ({
+  const corrupt = (member: MemberObservation, ...ranges: [number, number][]): MemberObservation => ({
     ...member,
     corrupt: { group: 1, ranges, isClosed: member.state === 'stopped' }
   })
-  const found = (leader: string | null, ...members: MemberFacts[]) =>
+  const found = (leader: string | null, ...members: MemberObservation[]) =>
     evaluate(context('x', leader, ...members)).findings.map(({ severity, title }) => `${severity}: ${title}`)
-  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
+  const secondary: MemberObservation = { node: 's', role: 'SECONDARY', state: 'healthy' }
   t.same(found('a', corrupt(p('a'), [5, 6]), p('b'), p('c')), [
     'degraded: Event 5 of x: 2 of 3 replicas are intact'
   ])

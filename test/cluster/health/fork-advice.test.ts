@@ -1,10 +1,14 @@
 import t from 'tap'
 import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
-import type { ContextFacts, ForkFacts, NodeFacts } from '../../../src/cluster/health/facts.js'
+import type {
+  ContextObservation,
+  ForkObservation,
+  NodeObservation
+} from '../../../src/cluster/health/observation.js'
 
 const NODES = ['a', 'b', 'c', 'd', 'e']
 
-function fork(node: string, peer: string, kind: ForkFacts['kind'] = 'diverged'): ForkFacts {
+function fork(node: string, peer: string, kind: ForkObservation['kind'] = 'diverged'): ForkObservation {
   const head = { index: 9, term: 3 }
   return { node, kind, head, peer, peerId: 1, peerHead: head, isOutdated: false }
 }
@@ -13,8 +17,8 @@ function contextOf(
   context: string,
   primaries: string[],
   leader: string | null,
-  forks: ForkFacts[]
-): ContextFacts {
+  forks: ForkObservation[]
+): ContextObservation {
   const hasStopped = (node: string) => forks.some(one => one.node === node && one.kind === 'diverged')
   return {
     context,
@@ -30,8 +34,10 @@ function contextOf(
   }
 }
 
-function findingsOf(...contexts: ContextFacts[]) {
-  const nodes = NODES.map(name => ({ name, hostName: name, httpPort: 8024, connected: true }) as NodeFacts)
+function findingsOf(...contexts: ContextObservation[]) {
+  const nodes = NODES.map(
+    name => ({ name, hostName: name, httpPort: 8024, connected: true }) as NodeObservation
+  )
   return new HealthEvaluator().evaluate({ node: 'a', nodes, contexts }, 0).findings
 }
 

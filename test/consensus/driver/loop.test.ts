@@ -1,11 +1,15 @@
 import t from 'tap'
-import { type ApplyTask, Loop, type StepTask } from '../../../src/consensus/driver/scheduling/loop.js'
+import {
+  type ApplyTask,
+  GroupScheduler,
+  type StepTask
+} from '../../../src/consensus/driver/scheduling/group-scheduler.js'
 
 function loop(costMs = 0) {
   let nowMs = 0
   const deferred: (() => void)[] = []
   const order: string[] = []
-  const subject = new Loop({
+  const subject = new GroupScheduler({
     runtime: { defer: task => deferred.push(task) },
     now: () => nowMs,
     sliceMs: 2,

@@ -1,5 +1,8 @@
 import t from 'tap'
-import { reportsResults, supportsHeartbeats } from '../../../src/messaging/platform/client-version.js'
+import {
+  supportsHeartbeats,
+  supportsInstructionResults
+} from '../../../src/messaging/platform/client-version.js'
 import { CommandResponses, command, commandResponse, FakeStream, messagingWith } from '../fixtures.js'
 import { ack, connect, info, processor } from '../platform-fixtures.js'
 
@@ -21,8 +24,9 @@ t.test("a client's version determines whether it supports heartbeats and reports
     t.equal(supportsHeartbeats(version), false, `${version} does not support heartbeats`)
   }
   for (const version of ['4.6', '4.6.0', '4.7', '5.0', '2025.2.1'])
-    t.equal(reportsResults(version), true, version)
-  for (const version of ['', 'x', '4.5.9', '4', '3.9']) t.equal(reportsResults(version), false, version)
+    t.equal(supportsInstructionResults(version), true, version)
+  for (const version of ['', 'x', '4.5.9', '4', '3.9'])
+    t.equal(supportsInstructionResults(version), false, version)
 })
 
 t.test('a platform stream', async t => {

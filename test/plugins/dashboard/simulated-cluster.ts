@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import { documents } from '../../../plugins/dashboard/documents.js'
+import { dashboardPages } from '../../../plugins/dashboard/documents.js'
 import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
 import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
 import { StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
@@ -25,7 +25,7 @@ export async function start(t: Test, { streamsMax = 10, stats = nodeStats() } = 
   })
   const states = new StateRoutes({ administration, wait, clock }, collector, streamsMax)
   const http = listener(t, { contextPath: '/axon' })
-  await http.listen([...rootRoutes('Myelin', '/axon', documents), ...fileRoutes(), ...states.routes])
+  await http.listen([...rootRoutes('Myelin', '/axon', dashboardPages), ...fileRoutes(), ...states.routes])
   const streams = () => [...states.measurements()][0]!.value
   return { administration, network, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
 }

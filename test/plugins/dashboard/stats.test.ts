@@ -2,7 +2,7 @@ import t from 'tap'
 import { combineStats, type ListedProcessor } from '../../../plugins/dashboard/cluster-stats.js'
 import { MessageStats } from '../../../plugins/dashboard/message-stats.js'
 import { Rates } from '../../../plugins/dashboard/rates.js'
-import { ROUND_MS, StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
+import { COLLECTION_INTERVAL_MS, StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { sumHandlers } from '../../../plugins/dashboard/sums.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
@@ -68,7 +68,7 @@ t.test(
       }
     })
     for (let page = 0; page < 10; page++) await collector.latest()
-    clock.advance(100 * ROUND_MS)
+    clock.advance(100 * COLLECTION_INTERVAL_MS)
     t.equal(collector.rounds, 1)
     await collector.latest()
     t.same(requested, [200, 200])
@@ -82,7 +82,7 @@ t.test('a hung processor listing does not delay a round', async t => {
     processors: () => new Promise(() => {}),
     stats: async () => new Map()
   }).latest()
-  clock.advance(ROUND_MS)
+  clock.advance(COLLECTION_INTERVAL_MS)
   t.same((await round).processors, [])
 })
 
@@ -121,7 +121,7 @@ t.test('all dashboards resume when the round expires, regardless of when they jo
   const clock = new ManualClock()
   const collector = new StatsCollector({ clock, processors: async () => [], stats: async () => new Map() })
   await collector.latest()
-  clock.advance(ROUND_MS - 1)
+  clock.advance(COLLECTION_INTERVAL_MS - 1)
   await collector.latest()
   const late = collector.roundExpired().then(() => collector.latest())
   await new Promise(setImmediate)

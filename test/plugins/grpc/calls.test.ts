@@ -2,7 +2,7 @@ import { deflateSync, gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
-import { type ContextUse, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
+import { type TrafficKind, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { connect, eventually, exchange, frame, readResponse, recorder, request, serve } from './fixture.js'
 
@@ -142,7 +142,7 @@ t.test('rejects a nonexistent context before the handler runs', async t => {
 t.test('a node can serve the events of a context while rejecting its messages', async t => {
   const messages = unaryMethod('/test.Service/Messages', message => message)
   const events = unaryMethod('/test.Service/Events', message => message, { place: 'store' })
-  const refusal = (context: string, use: ContextUse) =>
+  const refusal = (context: string, use: TrafficKind) =>
     use === 'events' ? undefined : new ServerError('AXONIQ-1400', `${context}: messages go to node b`)
   const server = await serve(t, [messages, events], { gate: { refusal } })
   const session = connect(t, server.port)

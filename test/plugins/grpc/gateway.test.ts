@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib'
 import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import t, { type Test } from 'tap'
-import { Gateway, type GatewayDependencies } from '../../../plugins/grpc/gateway.js'
+import { Gateway, type GatewayDeps } from '../../../plugins/grpc/gateway.js'
 import { type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   HealthCheckRequest,
@@ -25,7 +25,7 @@ const watch = '/grpc.health.v1.Health/Watch'
 
 async function gateway(
   t: Test,
-  dependencies: Partial<GatewayDependencies> = {},
+  dependencies: Partial<GatewayDeps> = {},
   clock = new ManualClock()
 ): Promise<Gateway> {
   const started = new Gateway({ ...defaults, clock, drainMs: 300 })

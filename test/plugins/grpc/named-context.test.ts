@@ -1,5 +1,5 @@
 import t from 'tap'
-import { withNamedContext } from '../../../plugins/grpc/named-context.js'
+import { withContextFromMessage } from '../../../plugins/grpc/context-from-message.js'
 import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { CallRights, type HeldCall, ServerError } from '../../../src/wire/index.js'
 import { Caller } from '../../peers/caller.js'
@@ -24,7 +24,7 @@ function open() {
     contextOf: String,
     open: call => served[served.push(new TrackedStream(call)) - 1]!
   }
-  const wrapped = withNamedContext(method, undefined) as StreamMethod
+  const wrapped = withContextFromMessage(method, undefined) as StreamMethod
   return { caller: new Caller(method.path, call => wrapped.open(call), rights), served, held }
 }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { documents } from '../../../plugins/dashboard/documents.js'
+import { dashboardPages } from '../../../plugins/dashboard/documents.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { inject, serve } from './fixtures.js'
@@ -7,7 +7,7 @@ import { inject, serve } from './fixtures.js'
 const browser = { accept: 'text/html,application/xhtml+xml' }
 
 t.test('browsers get the page, and other clients get a text with a hint', async t => {
-  const app = await serve(t, [rootRoutes('Myelin', '/axon', documents)], { contextPath: '/axon' })
+  const app = await serve(t, [rootRoutes('Myelin', '/axon', dashboardPages)], { contextPath: '/axon' })
   t.match(await inject(app, { url: '/axon', headers: browser }), {
     status: 302,
     headers: { location: /^axon\/$/ }

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import forge from 'node-forge'
 import t, { type Test } from 'tap'
-import { checkFiles } from '../../../plugins/tls/check-files.js'
+import { checkTlsFiles } from '../../../plugins/tls/check-files.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
@@ -225,7 +225,7 @@ t.test('config check reports certificate expiry dates and problems', async t => 
   authority.write('node')
   authority.write('brief', { days: 10, nowMs: Date.now() - 9 * 24 * 60 * 60_000 })
   const check = (name: string) =>
-    checkFiles(
+    checkTlsFiles(
       settingsFrom(
         { 'axoniq.axonserver.hostname': 'localhost', ...grpc(`${name}.pem`, `${name}.key`) },
         directory

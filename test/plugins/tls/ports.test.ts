@@ -6,7 +6,7 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect, type TLSSocket } from 'node:tls'
 import t, { type Test } from 'tap'
-import { issue } from '../../../plugins/tls/certificates/issue.js'
+import { issueCertificate } from '../../../plugins/tls/certificates/issue.js'
 import tls from '../../../plugins/tls/index.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
@@ -122,7 +122,7 @@ t.test('trusting only the issuing CA is sufficient, even after a renewal', async
     return join(directory, file)
   }
   const request = { name: 'node', hosts: ['localhost'], use: 'node', days: 9, nowMs: Date.now() } as const
-  const own = issue(request, issuing)
+  const own = issueCertificate(request, issuing)
   const chain = write('leaf.pem', own.certificate + issuing.certificate)
   const trust = write('ca.crt', issuing.certificate)
   const files = {
@@ -136,7 +136,7 @@ t.test('trusting only the issuing CA is sufficient, even after a renewal', async
     [`${ssl}.client-auth`]: 'require'
   }
   const { ports } = await portsOf(t, files, directory)
-  const client = issue({ ...request, name: 'app', hosts: [], use: 'client' }, issuing)
+  const client = issueCertificate({ ...request, name: 'app', hosts: [], use: 'client' }, issuing)
   const shown = { cert: client.certificate, key: client.key }
   const trusting = { ca: issuing.certificate, allowPartialTrustChain: true }
   const accepts = async (name: TlsPort, toNode = false) => {

@@ -4,7 +4,7 @@ import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import t, { type Test } from 'tap'
-import { issue } from '../../../plugins/tls/certificates/issue.js'
+import { issueCertificate } from '../../../plugins/tls/certificates/issue.js'
 import { tlsHealth, tlsMetrics } from '../../../plugins/tls/expiry.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
@@ -151,7 +151,13 @@ t.test('also reports a CA that expires soon', async t => {
   } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
   const health = tlsHealth(ports, systemClock)
   t.match(await health.check(), { status: 'UP' })
-  const old = issue({ name: 'Old', hosts: [], use: 'authority', days: 365, nowMs: Date.now() - 340 * day })
+  const old = issueCertificate({
+    name: 'Old',
+    hosts: [],
+    use: 'authority',
+    days: 365,
+    nowMs: Date.now() - 340 * day
+  })
   writeFileSync(join(directory, 'clients.pem'), old.certificate)
   await eventually(() => logLines.some(line => /"Old","days":24,.*expires soon/.test(line)), 'the log warns')
   t.match(await health.check(), { status: 'WARN' })

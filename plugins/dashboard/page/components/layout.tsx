@@ -1,7 +1,7 @@
 import type { ButtonHTMLAttributes, ComponentChildren, RenderableProps } from 'preact'
 import type { Severity, State } from '../../state.js'
-import { names } from '../format.js'
-import { silentNodes } from '../history.js'
+import { formatNames } from '../format.js'
+import { unresponsiveNodes } from '../history.js'
 import { link } from '../route.js'
 
 /** A button that does not submit the form that contains it. */
@@ -79,10 +79,12 @@ export function NotFound({ what, why, back }: { what: string; why: string; back:
 }
 
 /** Warns that some nodes are not reporting stats. */
-export function SilentNodesWarning({ state }: { state: State }) {
-  const silent = silentNodes(state)
+export function UnresponsiveNodesWarning({ state }: { state: State }) {
+  const silent = unresponsiveNodes(state)
   return silent.length === 0 ? null : (
-    <p class="callout degraded">No stats from {names(silent)}. Applications connected there are not shown.</p>
+    <p class="callout degraded">
+      No stats from {formatNames(silent)}. Applications connected there are not shown.
+    </p>
   )
 }
 

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import { number } from '../format.js'
+import { formatNumber } from '../format.js'
 import { route, updateParameters } from '../route.js'
 import { Button } from './layout.js'
 
@@ -60,7 +60,7 @@ export function Table<T>(props: TableProps<T>) {
     <div class="block">
       <div class="heading">
         <h2>
-          {title} {!isExcerpt && <span class="muted">{number(found.length)}</span>}
+          {title} {!isExcerpt && <span class="muted">{formatNumber(found.length)}</span>}
         </h2>
         {status && (
           <span class="muted" role="status">
@@ -145,7 +145,7 @@ export function Table<T>(props: TableProps<T>) {
 
 function withCell<T>(column: Column<T> | NumericColumn<T>): Column<T> & Partial<NumericColumn<T>> {
   if ('cell' in column) return column
-  const { value, format = number } = column
+  const { value, format = formatNumber } = column
   return { ...column, kind: 'numeric', cell: row => format(value(row)) }
 }
 

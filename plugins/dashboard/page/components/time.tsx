@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals'
-import { duration } from '../format.js'
-import { current } from '../live.js'
+import { formatDuration } from '../format.js'
+import { liveState } from '../live.js'
 
 const KEY = 'myelin.time'
 const style = signal(localStorage.getItem(KEY) ?? 'local')
@@ -12,7 +12,7 @@ const style = signal(localStorage.getItem(KEY) ?? 'local')
 export function Time({ ms, isAbsolute }: { ms: number; isAbsolute?: boolean }) {
   // Applications set the timestamps of their events, so the value may not be a valid date.
   if (!(Math.abs(ms) < Date.UTC(9999, 0))) return <span>{ms}</span>
-  const nowMs = current.value!.nowMs
+  const nowMs = liveState.value!.nowMs
   const exact = new Date(ms).toISOString()
   const text = style.value === 'relative' && !isAbsolute ? relative(nowMs - ms) : absolute(ms, nowMs)
   return (
@@ -56,6 +56,6 @@ function absolute(ms: number, nowMs: number): string {
 }
 
 function relative(ageMs: number): string {
-  const text = duration(Math.round(Math.abs(ageMs) / 1000) * 1000)
+  const text = formatDuration(Math.round(Math.abs(ageMs) / 1000) * 1000)
   return ageMs < -2000 ? `in ${text}` : `${text} ago`
 }

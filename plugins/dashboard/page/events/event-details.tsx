@@ -3,7 +3,7 @@ import type { EventPage, StoredEvent } from '../../state.js'
 import { Button, DescriptionList, ErrorMessage, Heading } from '../components/layout.js'
 import { ScrollPanel, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { bytes, MISSING } from '../format.js'
+import { formatBytes, MISSING } from '../format.js'
 import { link, navigate, queryText, route, updateParameters } from '../route.js'
 import { useJson } from '../server.js'
 import { decodeBase64, FORMATS, guessFormat, payloadText } from './payload-text.js'
@@ -116,13 +116,13 @@ function Payload({ event }: { event: StoredEvent }) {
         <h2>
           Payload{' '}
           <span class="muted">
-            {shown.length < event.payloadBytes && `first ${bytes(shown.length)} of `}
-            {bytes(event.payloadBytes)}
+            {shown.length < event.payloadBytes && `first ${formatBytes(shown.length)} of `}
+            {formatBytes(event.payloadBytes)}
           </span>
         </h2>
         <div class="row">
           {shown.length < payload.length && (
-            <Button label={`Show ${bytes(payload.length)}`} onClick={() => setShowsAll(true)} />
+            <Button label={`Show ${formatBytes(payload.length)}`} onClick={() => setShowsAll(true)} />
           )}
           {FORMATS.map(name => (
             <button

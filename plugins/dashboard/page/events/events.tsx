@@ -4,7 +4,7 @@ import { Field, submittedValues } from '../components/form.js'
 import { Button, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { isUtc, Time, wallClock } from '../components/time.js'
-import { bytes, MISSING, shorten } from '../format.js'
+import { formatBytes, MISSING, shorten } from '../format.js'
 import { link, navigate, queryText, route } from '../route.js'
 import { useJson } from '../server.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
@@ -101,7 +101,7 @@ function EventList({ context }: { context: string }) {
           cell: row => relatedLinks(context, row)
         },
         { title: 'Payload', kind: 'code', cell: preview },
-        { title: 'Size', kind: 'numeric', cell: row => bytes(row.payloadBytes) }
+        { title: 'Size', kind: 'numeric', cell: row => formatBytes(row.payloadBytes) }
       ]}
     >
       <Button label="Oldest" disabled={first <= firstPosition} onClick={() => showFrom(firstPosition)} />

@@ -4,7 +4,7 @@ import { submittedValues } from '../components/form.js'
 import { Button, DescriptionList, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { type Column, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { count, MISSING, shorten } from '../format.js'
+import { formatCount, MISSING, shorten } from '../format.js'
 import { link, navigate, queryText, route } from '../route.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
 import { tagLinks } from './event-details.js'
@@ -102,7 +102,7 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
         rows={rows}
         textOf={row => JSON.stringify(row.idValues)}
         isExcerpt
-        status={`${count(rows.length, 'row')}. ${progress}`}
+        status={`${formatCount(rows.length, 'row')}. ${progress}`}
         empty={phase === 'searching' ? 'No matches yet.' : 'No matches.'}
         columns={
           areEvents

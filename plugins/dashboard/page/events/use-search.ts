@@ -1,7 +1,7 @@
 import { effect } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
 import { isHidden } from '../live.js'
-import { events } from '../server.js'
+import { readServerEvents } from '../server.js'
 
 const ROWS_MAX = 10_000
 const DRAW_MS = 200
@@ -65,7 +65,7 @@ async function search(
     show({ ...results, rows: [...rows.values()].sort(descending) })
   }
   try {
-    for await (const { event: name, data } of events(
+    for await (const { event: name, data } of readServerEvents(
       `v1/search?${parameters}&clientToken=${CLIENT_TOKEN}`,
       controller.signal
     )) {

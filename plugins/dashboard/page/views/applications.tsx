@@ -1,12 +1,12 @@
 import type { Client, Connection, State } from '../../state.js'
 import { ActionButton } from '../components/action.js'
-import { Heading, NotFound, SilentNodesWarning, Status } from '../components/layout.js'
+import { Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { MISSING, names, pairs } from '../format.js'
+import { formatNames, formatPairs, MISSING } from '../format.js'
 import { type Application, applications, disconnectedStatus, sum } from '../history.js'
 import { link, route } from '../route.js'
-import { change, url } from '../server.js'
+import { sendChange, url } from '../server.js'
 import { HandlerTable } from './handlers.js'
 import { ProcessorTable } from './processor-table.js'
 
@@ -17,7 +17,7 @@ export function Applications({ state }: { state: State }) {
     return (
       <>
         <Heading title="Applications" note="Applications connected to any node of the cluster." />
-        <SilentNodesWarning state={state} />
+        <UnresponsiveNodesWarning state={state} />
         <ApplicationTable />
         <InstanceTable clients={state.details?.clients} state={state} />
       </>
@@ -34,7 +34,7 @@ export function Applications({ state }: { state: State }) {
   return (
     <>
       <Heading title={name} note="Application" />
-      <SilentNodesWarning state={state} />
+      <UnresponsiveNodesWarning state={state} />
       <InstanceTable clients={state.details?.clients.filter(isOwn)} state={state} />
       <HandlerTable kind="command" handlers={state.details?.handlers.filter(isOwn)} />
       <HandlerTable kind="query" handlers={state.details?.handlers.filter(isOwn)} />
@@ -70,8 +70,8 @@ export function ApplicationTable() {
               </Status>
             )
         },
-        { title: 'Contexts', cell: ({ connections }) => names(connections.map(row => row.context)) },
-        { title: 'Nodes', cell: ({ connections }) => names(connections.map(row => row.node)) },
+        { title: 'Contexts', cell: ({ connections }) => formatNames(connections.map(row => row.context)) },
+        { title: 'Nodes', cell: ({ connections }) => formatNames(connections.map(row => row.node)) },
         { title: 'Instances', value: total(row => row.instances) },
         { title: 'Sent/s', value: total(row => row.sentPerSecond) },
         { title: 'Handled/s', value: total(row => row.handledPerSecond) },
@@ -84,19 +84,19 @@ export function ApplicationTable() {
 function InstanceTable({ clients, state }: { clients: readonly Client[] | undefined; state: State }) {
   const controllable = new Set(state.contexts.filter(row => row.maySteer).map(row => row.name))
   const reconnect = ({ id, context }: Client) =>
-    change('PATCH', url`v1/instructions?client=${id}&context=${context}`)
+    sendChange('PATCH', url`v1/instructions?client=${id}&context=${context}`)
   return (
     <Table
       title="Instances"
       rows={clients ?? []}
-      textOf={row => `${row.id} ${row.application} ${row.context} ${row.node} ${pairs(row.tags)}`}
+      textOf={row => `${row.id} ${row.application} ${row.context} ${row.node} ${formatPairs(row.tags)}`}
       empty={clients ? 'None.' : 'Loading…'}
       columns={[
         { title: 'Client', cell: row => row.id },
         { title: 'Application', cell: row => row.application },
         { title: 'Context', cell: row => row.context },
         { title: 'Node', cell: row => row.node },
-        { title: 'Tags', cell: row => pairs(row.tags) || MISSING },
+        { title: 'Tags', cell: row => formatPairs(row.tags) || MISSING },
         { title: 'Library', cell: row => row.version || MISSING },
         controllable.size > 0 && {
           title: 'Actions',

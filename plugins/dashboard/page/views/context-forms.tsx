@@ -3,22 +3,22 @@ import type { CreateContextBody, CreateGroupBody } from '../../../../src/api/ind
 import type { ContextState, Group, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Field, type FormValues, Select } from '../components/form.js'
-import { names, pairs, roleName } from '../format.js'
+import { formatNames, formatPairs, roleName } from '../format.js'
 import { navigate } from '../route.js'
-import { change, url } from '../server.js'
+import { sendChange, url } from '../server.js'
 import { ROLES } from './member-forms.js'
 import { PreserveField, preserveQuery } from './preserve-field.js'
 
 const ROLE_FIELD = 'role:'
 
 /** Returns whether the user can change the cluster from this node. Only members of `_admin` accept cluster changes. */
-export function mayChange({ mayAdminister, isAdminNode }: State): boolean {
+export function canChangeCluster({ mayAdminister, isAdminNode }: State): boolean {
   return mayAdminister && isAdminNode
 }
 
 export function CreateContext({ state }: { state: State }) {
   const run = (values: FormValues) =>
-    change<CreateContextBody>('POST', 'v1/context', {
+    sendChange<CreateContextBody>('POST', 'v1/context', {
       context: values.name!,
       dcbContext: 'dcb' in values,
       ...(values.group ? { replicationGroup: values.group } : { roles: rolesOf(values) }),
@@ -36,7 +36,10 @@ export function CreateContext({ state }: { state: State }) {
 
 export function CreateGroup({ state }: { state: State }) {
   const run = (values: FormValues) =>
-    change<CreateGroupBody>('POST', 'v1/replicationgroups', { name: values.name!, roles: rolesOf(values) })
+    sendChange<CreateGroupBody>('POST', 'v1/replicationgroups', {
+      name: values.name!,
+      roles: rolesOf(values)
+    })
   return (
     <DialogButton label="New group" title="New replication group" submit="Create" run={run}>
       <Field label="Name" name="name" required autocomplete="off" />
@@ -48,7 +51,7 @@ export function CreateGroup({ state }: { state: State }) {
 export function EditProperties({ context: { name, metaData } }: { context: ContextState }) {
   const run = (values: FormValues) => {
     const changed = Object.entries(propertiesOf(values)).filter(([key, value]) => metaData[key] !== value)
-    return change('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
+    return sendChange('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
   }
   return (
     <DialogButton label="Edit properties" title={`Properties of ${name}`} submit="Save" run={run}>
@@ -71,7 +74,7 @@ export function DeleteGroup({ group: { name, contexts } }: { group: Group }) {
     <Delete noun="group" name={name} path={url`v1/replicationgroups/${name}`}>
       {contexts.length === 0
         ? 'It has no contexts.'
-        : `Its contexts will be deleted with all their events: ${names(contexts)}. This cannot be undone.`}
+        : `Its contexts will be deleted with all their events: ${formatNames(contexts)}. This cannot be undone.`}
     </Delete>
   )
 }
@@ -88,7 +91,7 @@ export function DcbField() {
 /** A delete button with a confirmation dialog. The children describe what will be lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
   const run = async (values: FormValues) => {
-    const message = await change('DELETE', path + preserveQuery(values))
+    const message = await sendChange('DELETE', path + preserveQuery(values))
     navigate('contexts')
     return message
   }
@@ -145,7 +148,7 @@ function PropertyField({ properties }: { properties: FormValues }) {
   return (
     <label>
       Properties (one key=value per line)
-      <textarea name="properties" rows={3} defaultValue={pairs(properties, '\n')} />
+      <textarea name="properties" rows={3} defaultValue={formatPairs(properties, '\n')} />
     </label>
   )
 }

@@ -1,7 +1,7 @@
-import type { ContextState, Replicated, State } from '../../state.js'
+import type { ContextState, ReplicationState, State } from '../../state.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { address, bytes, count, duration, MISSING, roleName } from '../format.js'
+import { formatAddress, formatBytes, formatCount, formatDuration, MISSING, roleName } from '../format.js'
 import { link } from '../route.js'
 import { processorLink } from './processor-table.js'
 
@@ -16,14 +16,22 @@ export function ContextTable({ state }: { state: State }) {
         { title: 'Members', cell: row => <Members of={row} leader={row.leader} state={state} /> },
         { title: 'Slowest replica', cell: row => replicaLag(row, state) },
         { title: 'Events', value: ({ store }) => store && store.lastToken - store.firstToken + 1 },
-        { title: 'Size', value: ({ store }) => store?.bytes, format: bytes },
+        { title: 'Size', value: ({ store }) => store?.bytes, format: formatBytes },
         { title: 'Slowest processor', cell: row => slowestProcessor(row, state) }
       ]}
     />
   )
 }
 
-export function Members({ of, leader, state }: { of: Replicated; leader?: string | null; state: State }) {
+export function Members({
+  of,
+  leader,
+  state
+}: {
+  of: ReplicationState
+  leader?: string | null
+  state: State
+}) {
   return (
     <>
       {of.roles.map(({ node, role }) =>
@@ -44,12 +52,12 @@ export function Members({ of, leader, state }: { of: Replicated; leader?: string
 }
 
 /** Shows how long a change to a context or group has been pending, and what it is waiting for. */
-export function PendingChange({ of, state }: { of: Replicated; state: State }) {
+export function PendingChange({ of, state }: { of: ReplicationState; state: State }) {
   if (!of.changePending) return null
   return (
     <p>
       <Status is="degraded">
-        Change pending for {duration(state.nowMs - of.pendingSince)}
+        Change pending for {formatDuration(state.nowMs - of.pendingSince)}
         {of.waitsFor && `: ${of.waitsFor}`}
       </Status>
     </p>
@@ -61,7 +69,7 @@ export function AdminNodes({ state }: { state: State }) {
   if (state.isAdminNode || !state.isInitialised) return null
   const admins = state.nodes
     .filter(node => node.process?.isAdminNode)
-    .map(node => `${node.name} (${address(node.hostName, node.httpPort)})`)
+    .map(node => `${node.name} (${formatAddress(node.hostName, node.httpPort)})`)
   return (
     <p class="callout">
       {state.node} is not in _admin, so it shows only the contexts that it belongs to. To see all contexts or
@@ -88,7 +96,7 @@ function replicaLag({ roles }: ContextState, state: State) {
   if (slowest?.behindEntries === undefined || roles.some(({ node }) => isDown(node, state))) return MISSING
   return slowest.behindEntries === 0
     ? 'Up to date'
-    : `${count(slowest.behindEntries, 'entry', 'entries')}, ${duration(slowest.behindMs)}`
+    : `${formatCount(slowest.behindEntries, 'entry', 'entries')}, ${formatDuration(slowest.behindMs)}`
 }
 
 function slowestProcessor({ name }: ContextState, { processors }: State) {
@@ -99,7 +107,7 @@ function slowestProcessor({ name }: ContextState, { processors }: State) {
   return (
     <>
       {processorLink(slowest)}
-      <small>{count(slowest.behindEvents!, 'event')} behind</small>
+      <small>{formatCount(slowest.behindEvents!, 'event')} behind</small>
     </>
   )
 }

@@ -1,15 +1,15 @@
-import type { ContextState, Group, Replicated, State } from '../../state.js'
+import type { ContextState, Group, ReplicationState, State } from '../../state.js'
 import { Heading, NotFound, Status, Tile } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { bytes, duration, names, number, roleName } from '../format.js'
+import { formatBytes, formatDuration, formatNames, formatNumber, roleName } from '../format.js'
 import { link, route } from '../route.js'
 import {
   CreateContext,
   CreateGroup,
+  canChangeCluster,
   DeleteContext,
   DeleteGroup,
-  EditProperties,
-  mayChange
+  EditProperties
 } from './context-forms.js'
 import { AdminNodes, ContextTable, isDown, Members, PendingChange } from './context-table.js'
 import { AddMember, MemberActions } from './member-forms.js'
@@ -43,7 +43,7 @@ export function Contexts({ state }: { state: State }) {
         title="Contexts and groups"
         note="Each context has its own events and handlers. Its replication group determines which nodes store it."
       >
-        {mayChange(state) && (
+        {canChangeCluster(state) && (
           <>
             <CreateContext state={state} />
             <CreateGroup state={state} />
@@ -60,7 +60,7 @@ export function Contexts({ state }: { state: State }) {
           columns={[
             { title: 'Group', cell: row => <a href={link('contexts', { group: row.name })}>{row.name}</a> },
             { title: 'Members', cell: row => <Members of={row} state={state} /> },
-            { title: 'Contexts', cell: row => names(row.contexts) }
+            { title: 'Contexts', cell: row => formatNames(row.contexts) }
           ]}
         />
       )}
@@ -70,7 +70,7 @@ export function Contexts({ state }: { state: State }) {
 
 function ContextDetails({ context, state }: { context: ContextState; state: State }) {
   const { name, store, leader, replicationGroup } = context
-  const isEditable = mayChange(state) && name !== '_admin'
+  const isEditable = canChangeCluster(state) && name !== '_admin'
   return (
     <>
       <Heading
@@ -86,9 +86,9 @@ function ContextDetails({ context, state }: { context: ContextState; state: Stat
       </Heading>
       <div class="tiles">
         <Tile label="Leader" value={leader ?? 'None'} />
-        <Tile label="Events" value={number(store && store.lastToken - store.firstToken + 1)} />
-        <Tile label="Events per second" value={number(store?.eventsPerSecond)} />
-        <Tile label="Size per replica" value={bytes(store?.bytes)} />
+        <Tile label="Events" value={formatNumber(store && store.lastToken - store.firstToken + 1)} />
+        <Tile label="Events per second" value={formatNumber(store?.eventsPerSecond)} />
+        <Tile label="Size per replica" value={formatBytes(store?.bytes)} />
       </div>
       <MemberTable
         of={context}
@@ -117,7 +117,7 @@ function GroupDetails({ group, state }: { group: Group; state: State }) {
   return (
     <>
       <Heading title={group.name} note="Replication group">
-        {mayChange(state) && group.name !== '_admin' && <DeleteGroup group={group} />}
+        {canChangeCluster(state) && group.name !== '_admin' && <DeleteGroup group={group} />}
       </Heading>
       <MemberTable of={group} group={group} state={state} />
       <ContextTable
@@ -128,7 +128,7 @@ function GroupDetails({ group, state }: { group: Group; state: State }) {
 }
 
 interface MemberTableProps {
-  readonly of: Replicated
+  readonly of: ReplicationState
   /** Undefined if the user may not see replication groups. */
   readonly group: Group | undefined
   /** Omitted for a replication group, which has no leader or log of its own. */
@@ -137,7 +137,7 @@ interface MemberTableProps {
 }
 
 function MemberTable({ of, group, leader, state }: MemberTableProps) {
-  const isEditable = mayChange(state) && group !== undefined
+  const isEditable = canChangeCluster(state) && group !== undefined
   return (
     <>
       <PendingChange of={of} state={state} />
@@ -163,12 +163,12 @@ function MemberTable({ of, group, leader, state }: MemberTableProps) {
           leader !== undefined && {
             title: 'Entries behind',
             kind: 'numeric',
-            cell: row => number(row.behindEntries)
+            cell: row => formatNumber(row.behindEntries)
           },
           leader !== undefined && {
             title: 'Time behind',
             kind: 'numeric',
-            cell: row => duration(row.behindMs)
+            cell: row => formatDuration(row.behindMs)
           },
           isEditable && {
             title: 'Actions',

@@ -1,8 +1,8 @@
 import type { Finding, State } from '../../state.js'
 import { Time } from '../components/time.js'
-import { count } from '../format.js'
+import { formatCount } from '../format.js'
 import { link } from '../route.js'
-import { mayChange } from './context-forms.js'
+import { canChangeCluster } from './context-forms.js'
 import { ChangeRole } from './member-forms.js'
 import { RemoveNode } from './node-table.js'
 
@@ -15,7 +15,7 @@ interface FindingProps {
 }
 
 /** Summarises in one sentence whether applications can use the cluster. */
-export function Headline({ state }: { state: State }) {
+export function HealthSummary({ state }: { state: State }) {
   const { findings } = state.verdict
   // Applications can work without `_admin`, so any other broken context takes precedence.
   const worst =
@@ -54,7 +54,7 @@ export function FindingCard({ finding, state }: FindingProps) {
       </p>
       {command && <pre class="command">{command}</pre>}
       <p class="row">
-        {mayChange(state) && <Remedies finding={finding} state={state} />}
+        {canChangeCluster(state) && <Remedies finding={finding} state={state} />}
         {contexts.length > 0 && (
           <a
             class="button"
@@ -95,5 +95,5 @@ function primariesDown({ contexts, nodes }: Finding, state: State): string {
     .filter(({ name }) => contexts.includes(name))
     .flatMap(({ roles }) => roles.filter(({ role }) => role === 'PRIMARY').map(({ node }) => node))
   const all = new Set([...primaries, ...nodes])
-  return `${nodes.length} of ${count(all.size, 'node')} ${nodes.length === 1 ? 'is' : 'are'} down`
+  return `${nodes.length} of ${formatCount(all.size, 'node')} ${nodes.length === 1 ? 'is' : 'are'} down`
 }

@@ -1,5 +1,5 @@
 import type { ContextState, NodeState, Severity, State } from '../../state.js'
-import { count } from '../format.js'
+import { formatCount } from '../format.js'
 import { type Application, disconnectedStatus, sum } from '../history.js'
 import { link } from '../route.js'
 
@@ -79,7 +79,12 @@ function fold(all: readonly Box[], noun: string, href: string) {
   const rows = new Map(boxes.map(({ name }, row) => [name, row]))
   for (const { name } of folded) rows.set(name, boxes.length)
   if (folded.size > 0)
-    boxes.push({ name: count(folded.size, `more ${noun}`), note: 'All healthy', href, severity: 'works' })
+    boxes.push({
+      name: formatCount(folded.size, `more ${noun}`),
+      note: 'All healthy',
+      href,
+      severity: 'works'
+    })
   return { boxes, rows }
 }
 
@@ -88,7 +93,7 @@ function applicationBox(application: Application): Box {
   const href = link('applications', { name })
   if (connections.length === 0)
     return { name, href, note: disconnectedStatus(application), severity: 'degraded' }
-  const note = count(
+  const note = formatCount(
     sum(connections, row => row.instances),
     'instance'
   )
@@ -102,7 +107,12 @@ function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): 
   const finding = verdict.findings.find(({ nodes }) => nodes.includes(name))
   if (finding !== undefined) return { name, href, note: 'Needs attention', severity: finding.severity }
   const led = contexts.filter(({ leader }) => leader === name).length
-  return { name, href, note: led === 0 ? 'Connected' : `Leads ${count(led, 'context')}`, severity: 'works' }
+  return {
+    name,
+    href,
+    note: led === 0 ? 'Connected' : `Leads ${formatCount(led, 'context')}`,
+    severity: 'works'
+  }
 }
 
 function contextBox(
@@ -115,7 +125,7 @@ function contextBox(
     ? 'degraded'
     : 'works'
   const severity = verdict.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? otherwise
-  const size = store === undefined ? 'No stats' : count(store.lastToken - store.firstToken + 1, 'event')
+  const size = store === undefined ? 'No stats' : formatCount(store.lastToken - store.firstToken + 1, 'event')
   const content = name === '_admin' ? 'Configuration' : size
   const broken = name === '_admin' ? 'Changes blocked' : 'Appends blocked'
   const note = { works: content, degraded: `${content}, degraded`, broken }[severity]

@@ -1,7 +1,7 @@
 import type { Handler, State } from '../../state.js'
-import { Heading, SilentNodesWarning, Status, TypeName } from '../components/layout.js'
+import { Heading, Status, TypeName, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { duration, number } from '../format.js'
+import { formatDuration, formatNumber } from '../format.js'
 import { link } from '../route.js'
 
 const NOTE =
@@ -11,7 +11,7 @@ export function Commands({ state }: { state: State }) {
   return (
     <>
       <Heading title="Commands" note={NOTE} />
-      <SilentNodesWarning state={state} />
+      <UnresponsiveNodesWarning state={state} />
       <HandlerTable kind="command" handlers={state.details?.handlers} />
     </>
   )
@@ -21,7 +21,7 @@ export function Queries({ state }: { state: State }) {
   return (
     <>
       <Heading title="Queries" note={NOTE} />
-      <SilentNodesWarning state={state} />
+      <UnresponsiveNodesWarning state={state} />
       <HandlerTable kind="query" handlers={state.details?.handlers} />
     </>
   )
@@ -57,10 +57,10 @@ export function HandlerTable({ kind, handlers }: HandlerTableProps) {
         {
           title: 'Errors',
           value: row => row.errors,
-          format: errors => (errors ? <Status is="broken">{number(errors)}</Status> : 0)
+          format: errors => (errors ? <Status is="broken">{formatNumber(errors)}</Status> : 0)
         },
-        { title: 'Mean', value: row => row.totalMs / row.count || undefined, format: duration },
-        { title: 'Worst p99', value: row => row.p99Ms || undefined, format: duration },
+        { title: 'Mean', value: row => row.totalMs / row.count || undefined, format: formatDuration },
+        { title: 'Worst p99', value: row => row.p99Ms || undefined, format: formatDuration },
         { title: 'Waiting', value: row => row.waiting }
       ]}
     />

@@ -1,8 +1,8 @@
 import type { Group, Member, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { type FormValues, Select } from '../components/form.js'
-import { names, roleName } from '../format.js'
-import { change, url } from '../server.js'
+import { formatNames, roleName } from '../format.js'
+import { sendChange, url } from '../server.js'
 import { PreserveField, preserveQuery } from './preserve-field.js'
 
 export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY', 'SECONDARY']
@@ -33,9 +33,10 @@ interface MemberProps {
 
 export function MemberActions({ group, member, couldLead }: MemberProps & { couldLead: boolean }) {
   const { node } = member
-  const lead = () => change('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
+  const lead = () =>
+    sendChange('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
   const remove = (values: FormValues) =>
-    change('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQuery(values))
+    sendChange('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQuery(values))
   return (
     <>
       {couldLead && (
@@ -82,10 +83,10 @@ export function ChangeRole({ label, group, member: { node, role } }: MemberProps
 
 function Scope({ group: { contexts } }: { group: Group }) {
   return contexts.length > 1 ? (
-    <p class="callout degraded">This applies to all contexts in the group: {names(contexts)}.</p>
+    <p class="callout degraded">This applies to all contexts in the group: {formatNames(contexts)}.</p>
   ) : null
 }
 
 function setRole({ name }: Group, node: string, role: string): Promise<string> {
-  return change('POST', url`v1/replicationgroups/${name}/${node}?role=${role}`)
+  return sendChange('POST', url`v1/replicationgroups/${name}/${node}?role=${role}`)
 }

@@ -2,20 +2,20 @@ import type { NodeState, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { address, bytes, duration, MISSING, pairs } from '../format.js'
+import { formatAddress, formatBytes, formatDuration, formatPairs, MISSING } from '../format.js'
 import { sum } from '../history.js'
-import { change, url } from '../server.js'
+import { sendChange, url } from '../server.js'
 
 export function NodeTable({ state, offersRemoval = false }: { state: State; offersRemoval?: boolean }) {
   const { contexts, connections } = state
   const noteOf = ({ name, tags }: NodeState) =>
-    [name === state.node && 'this node', pairs(tags)].filter(Boolean).join(', ')
+    [name === state.node && 'this node', formatPairs(tags)].filter(Boolean).join(', ')
   const instancesOn = (name: string) => sum(connections, row => (row.node === name ? row.instances : 0))
   return (
     <Table
       title="Nodes"
       rows={state.nodes}
-      textOf={node => `${node.name} ${node.hostName} ${pairs(node.tags)}`}
+      textOf={node => `${node.name} ${node.hostName} ${formatPairs(node.tags)}`}
       columns={[
         {
           title: 'Node',
@@ -33,14 +33,17 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
             `${contexts.filter(({ leader }) => leader === name).length} of ${contexts.length}`
         },
         { title: 'Instances', value: node => node.process && instancesOn(node.name) },
-        { title: 'Memory', value: node => node.process?.memoryBytes, format: bytes },
+        { title: 'Memory', value: node => node.process?.memoryBytes, format: formatBytes },
         {
           title: 'Uptime',
           value: ({ process }) => process && state.nowMs - process.startedAtMs,
-          format: duration
+          format: formatDuration
         },
-        { title: 'Client address', cell: node => address(node.hostName, node.grpcPort) },
-        { title: 'Internal address', cell: node => address(node.internalHostName, node.grpcInternalPort) },
+        { title: 'Client address', cell: node => formatAddress(node.hostName, node.grpcPort) },
+        {
+          title: 'Internal address',
+          cell: node => formatAddress(node.internalHostName, node.grpcInternalPort)
+        },
         { title: 'HTTP', cell: node => node.httpPort || MISSING },
         { title: 'Version', cell: node => node.process?.version ?? MISSING },
         { title: 'Last backup', cell: backupOf },
@@ -57,7 +60,7 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
 function backupOf({ process }: NodeState) {
   if (process?.backup === undefined) return MISSING
   const { ageSeconds, hasFailed, isStale } = process.backup
-  const age = ageSeconds === undefined ? 'None' : `${duration(ageSeconds * 1000)} ago`
+  const age = ageSeconds === undefined ? 'None' : `${formatDuration(ageSeconds * 1000)} ago`
   if (hasFailed) return <Status is="degraded">{age}; the last attempt failed</Status>
   return isStale ? <Status is="degraded">{age}; not current</Status> : age
 }
@@ -74,7 +77,7 @@ export function RemoveNode({ label, name }: { label: string; name: string }) {
       title={`Remove ${name} from the cluster`}
       submit="Remove node"
       confirm={name}
-      run={() => change('DELETE', url`v1/cluster/${name}`)}
+      run={() => sendChange('DELETE', url`v1/cluster/${name}`)}
     >
       <p>The node will leave all of its contexts and lose its replicas of their events.</p>
     </DialogButton>

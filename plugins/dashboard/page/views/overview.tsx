@@ -1,11 +1,11 @@
 import type { State } from '../../state.js'
 import { Tile } from '../components/layout.js'
-import { count, MISSING, names, number } from '../format.js'
-import { applications, type Sample, samples, silentNodes, sum } from '../history.js'
+import { formatCount, formatNames, formatNumber, MISSING } from '../format.js'
+import { applications, type Sample, samples, sum, unresponsiveNodes } from '../history.js'
 import { ApplicationTable } from './applications.js'
 import { ClusterSetup } from './cluster-setup.js'
 import { AdminNodes, ContextTable } from './context-table.js'
-import { FindingCard, Headline } from './findings.js'
+import { FindingCard, HealthSummary } from './findings.js'
 import { NodeTable } from './node-table.js'
 import { Topology } from './topology.js'
 
@@ -13,7 +13,7 @@ import { Topology } from './topology.js'
 export function Overview({ state }: { state: State }) {
   if (!state.isInitialised) return <ClusterSetup state={state} />
   const connected = applications.value.filter(({ connections }) => connections.length > 0)
-  const silent = silentNodes(state)
+  const silent = unresponsiveNodes(state)
   const unmeasured = state.contexts
     .filter(({ name, store }) => name !== '_admin' && !store)
     .map(({ name }) => name)
@@ -21,16 +21,16 @@ export function Overview({ state }: { state: State }) {
     <>
       <div class={`health-summary ${state.verdict.severity}`}>
         <h1 aria-live="polite">
-          <Headline state={state} />
+          <HealthSummary state={state} />
         </h1>
         <p class="muted">
-          {count(state.nodes.length, 'node')}, {count(state.contexts.length, 'context')},{' '}
-          {count(connected.length, 'application')} with{' '}
-          {count(
+          {formatCount(state.nodes.length, 'node')}, {formatCount(state.contexts.length, 'context')},{' '}
+          {formatCount(connected.length, 'application')} with{' '}
+          {formatCount(
             sum(state.connections, row => row.instances),
             'instance'
           )}
-          {silent.length > 0 && `, not counting those on ${names(silent)}`}.
+          {silent.length > 0 && `, not counting those on ${formatNames(silent)}`}.
         </p>
       </div>
       {state.verdict.findings.map(finding => (
@@ -55,7 +55,7 @@ export function Overview({ state }: { state: State }) {
 }
 
 function briefly(all: readonly string[], noun: string): string | undefined {
-  return all.length > 1 ? count(all.length, noun) : all[0]
+  return all.length > 1 ? formatCount(all.length, noun) : all[0]
 }
 
 interface RateTileProps {
@@ -81,7 +81,9 @@ function RateTile({ label, metric, without }: RateTileProps) {
     <Tile
       label={isPartial ? `${label}, excluding ${without}` : label}
       value={
-        isPartial && newest[metric] === 0 ? MISSING : `${isPartial ? '≥ ' : ''}${number(newest[metric])}`
+        isPartial && newest[metric] === 0
+          ? MISSING
+          : `${isPartial ? '≥ ' : ''}${formatNumber(newest[metric])}`
       }
     >
       <svg

@@ -1,7 +1,7 @@
 import type { Processor } from '../../state.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { count, duration, MISSING, names } from '../format.js'
+import { formatCount, formatDuration, formatNames, MISSING } from '../format.js'
 import { link } from '../route.js'
 
 export function ProcessorTable({ processors }: { processors: readonly Processor[] }) {
@@ -25,7 +25,7 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
           title: 'Application',
           cell: row => (
             <>
-              {names(row.applications)}
+              {formatNames(row.applications)}
               <small>in {row.context}</small>
             </>
           )
@@ -33,7 +33,7 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
         { title: 'State', cell: processorStatus },
         { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : MISSING) },
         { title: 'Events behind', value: row => row.behindEvents },
-        { title: 'Time behind', value: row => row.behindMs, format: duration }
+        { title: 'Time behind', value: row => row.behindMs, format: formatDuration }
       ]}
     />
   )
@@ -47,7 +47,7 @@ export function processorStatus(processor: Processor) {
   const { isInError, isStreaming, canPause, canPlay, warnings, segments } = processor
   if (isInError) return <Status is="broken">Error</Status>
   if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partially paused' : 'Paused'}</Status>
-  if (warnings.length > 0) return <Status is="degraded">{count(warnings.length, 'warning')}</Status>
+  if (warnings.length > 0) return <Status is="degraded">{formatCount(warnings.length, 'warning')}</Status>
   return <Status is="works">{segments.some(row => row.replaying) ? 'Replaying' : 'Running'}</Status>
 }
 
@@ -55,7 +55,7 @@ export function processorStatus(processor: Processor) {
 export function SegmentBar({ processor: { segments } }: { processor: Processor }) {
   const distinct = [...new Map(segments.map(segment => [segment.segmentId, segment])).values()]
   return (
-    <div class="segments" role="img" aria-label={`${count(distinct.length, 'segment')} claimed`}>
+    <div class="segments" role="img" aria-label={`${formatCount(distinct.length, 'segment')} claimed`}>
       {distinct.map(({ segmentId, clientId, onePartOf, errorState }) => (
         <span
           key={segmentId}

@@ -2,11 +2,11 @@ import type { Processor, ProcessorWarning, Segment, State } from '../../state.js
 import { ActionButton } from '../components/action.js'
 import { DialogButton } from '../components/dialog.js'
 import { Select } from '../components/form.js'
-import { Heading, NotFound, SilentNodesWarning, Status, Tile } from '../components/layout.js'
+import { Heading, NotFound, Status, Tile, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { duration, names, number } from '../format.js'
+import { formatDuration, formatNames, formatNumber } from '../format.js'
 import { type Parameters, queryText, route } from '../route.js'
-import { change, url } from '../server.js'
+import { sendChange, url } from '../server.js'
 import { ProcessorTable, processorStatus, SegmentBar } from './processor-table.js'
 
 /** Shows all event processors, or the one named in the URL. */
@@ -19,7 +19,7 @@ export function Processors({ state }: { state: State }) {
           title="Event processors"
           note="The progress of projections and sagas, as reported by their applications."
         />
-        <SilentNodesWarning state={state} />
+        <UnresponsiveNodesWarning state={state} />
         <ProcessorTable processors={state.processors} />
       </>
     )
@@ -47,7 +47,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
   const { canPlay, canPause, canSplit, canMerge } = processor
   const instruction = (path: string) => () => instruct(processor, path)
   const balance = (method: string, path: string, strategy: string) =>
-    change(
+    sendChange(
       method,
       url`v1/processors/${name}/${path}?` + queryText({ context, tokenStoreIdentifier, strategy })
     )
@@ -55,7 +55,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
     <>
       <Heading
         title={name}
-        note={`${processor.mode} processor of ${names(processor.applications)} in ${context}`}
+        note={`${processor.mode} processor of ${formatNames(processor.applications)} in ${context}`}
       >
         {maySteer && (
           <>
@@ -78,8 +78,8 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
       </Heading>
       <div class="tiles">
         <Tile label="State" value={processorStatus(processor)} />
-        <Tile label="Events behind" value={number(processor.behindEvents)} />
-        <Tile label="Time behind" value={duration(processor.behindMs)} />
+        <Tile label="Events behind" value={formatNumber(processor.behindEvents)} />
+        <Tile label="Time behind" value={formatDuration(processor.behindMs)} />
         {processor.isStreaming && <Tile label="Balancing" value={isKeptBalanced ? 'Automatic' : 'Manual'} />}
       </div>
       {processor.isStreaming && <SegmentBar processor={processor} />}
@@ -112,7 +112,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
             )
           },
           { title: 'Token', kind: 'numeric', cell: row => row.tokenPosition },
-          { title: 'Events behind', kind: 'numeric', cell: row => number(row.behindEvents) },
+          { title: 'Events behind', kind: 'numeric', cell: row => formatNumber(row.behindEvents) },
           maySteer && {
             title: 'Actions',
             kind: 'actions',
@@ -155,5 +155,8 @@ function instruct(
   more: Parameters = {}
 ): Promise<string> {
   const path = url`v1/components/${applications[0] || '-'}/processors/${name}`
-  return change('PATCH', `${path}/${instruction}?${queryText({ context, tokenStoreIdentifier, ...more })}`)
+  return sendChange(
+    'PATCH',
+    `${path}/${instruction}?${queryText({ context, tokenStoreIdentifier, ...more })}`
+  )
 }

@@ -6,8 +6,8 @@ import { type FormValues, Select } from '../components/form.js'
 import { DescriptionList, Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { change, url, useJson } from '../server.js'
-import { mayChange } from './context-forms.js'
+import { sendChange, url, useJson } from '../server.js'
+import { canChangeCluster } from './context-forms.js'
 import { NodeTable } from './node-table.js'
 
 /** Shows the configuration of the node that serves the dashboard. */
@@ -20,7 +20,7 @@ export function Settings({ state }: { state: State }) {
   return (
     <>
       <Heading title="Settings" note={`These settings apply to ${state.node} only.`}>
-        {mayChange(state) && (
+        {canChangeCluster(state) && (
           <a class="button" href="v1/cluster/download-template">
             Download cluster template
           </a>
@@ -38,7 +38,7 @@ export function Settings({ state }: { state: State }) {
           ['Plugins', process?.plugins.join(', ')]
         ]}
       />
-      <NodeTable state={state} offersRemoval={mayChange(state) && state.nodes.length > 1} />
+      <NodeTable state={state} offersRemoval={canChangeCluster(state) && state.nodes.length > 1} />
       {state.mayAdminister && (
         <>
           <Properties />
@@ -77,7 +77,7 @@ function LogLevels() {
   const [changes, setChanges] = useState(0)
   const { value, error } = useJson<LoggersJson>('actuator/loggers', changes)
   const setLevel = async (name: string, { level }: FormValues) => {
-    await change('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
+    await sendChange('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
     setChanges(count => count + 1)
     return `The log level of ${name} is ${level || 'inherited'} until the node restarts`
   }

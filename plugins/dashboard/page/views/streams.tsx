@@ -1,11 +1,11 @@
 import type { PersistentStreamSummary, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Field } from '../components/form.js'
-import { DescriptionList, Heading, NotFound, SilentNodesWarning, Status } from '../components/layout.js'
+import { DescriptionList, Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { MISSING, number } from '../format.js'
+import { formatNumber, MISSING } from '../format.js'
 import { link, queryText, route } from '../route.js'
-import { change, url } from '../server.js'
+import { sendChange, url } from '../server.js'
 
 /** Shows all persistent streams, or the one named in the URL. */
 export function Streams({ state }: { state: State }) {
@@ -15,7 +15,7 @@ export function Streams({ state }: { state: State }) {
     return (
       <>
         <Heading title="Persistent streams" note="Event streams whose progress is tracked by the server." />
-        <SilentNodesWarning state={state} />
+        <UnresponsiveNodesWarning state={state} />
         <StreamTable streams={streams} />
       </>
     )
@@ -50,7 +50,7 @@ export function Streams({ state }: { state: State }) {
         columns={[
           { title: 'Segment', cell: row => row.segment },
           { title: 'Client', cell: row => row.clientId || MISSING },
-          { title: 'Position', kind: 'numeric', cell: row => number(row.position) },
+          { title: 'Position', kind: 'numeric', cell: row => formatNumber(row.position) },
           { title: 'Events behind', value: row => row.lag },
           stream.isInError && { title: 'Error', cell: row => row.error }
         ]}
@@ -73,8 +73,8 @@ function StreamTable({ streams }: { streams: readonly PersistentStreamSummary[] 
         },
         { title: 'Context', cell: row => row.context },
         { title: 'State', cell: statusOf },
-        { title: 'Clients', kind: 'numeric', cell: row => number(row.clients) },
-        { title: 'Segments', kind: 'numeric', cell: row => number(row.segmentCount) },
+        { title: 'Clients', kind: 'numeric', cell: row => formatNumber(row.clients) },
+        { title: 'Segments', kind: 'numeric', cell: row => formatNumber(row.segmentCount) },
         { title: 'Events behind', value: row => row.lag }
       ]}
     />
@@ -89,7 +89,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         label="Change segments"
         title={`Segments of ${id}`}
         submit="Save"
-        run={({ segments }) => change('PATCH', `${path}?${queryText({ context, segments })}`)}
+        run={({ segments }) => sendChange('PATCH', `${path}?${queryText({ context, segments })}`)}
       >
         <Field
           label="Number of segments"
@@ -105,7 +105,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         title={`Reset ${id}`}
         submit="Reset stream"
         confirm={id}
-        run={({ to }) => change('POST', `${path}/reset?${queryText({ context, to })}`)}
+        run={({ to }) => sendChange('POST', `${path}/reset?${queryText({ context, to })}`)}
       >
         <p>Moving back redelivers events, marked as a replay. Moving forward skips events.</p>
         <Field
@@ -120,7 +120,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         title={`Delete ${id}`}
         submit="Delete stream"
         confirm={id}
-        run={() => change('DELETE', `${path}?${queryText({ context })}`)}
+        run={() => sendChange('DELETE', `${path}?${queryText({ context })}`)}
       >
         <p>
           Its positions will be lost, and its clients will receive no more events. An application recreates

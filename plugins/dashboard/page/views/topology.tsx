@@ -1,6 +1,6 @@
 import type { State } from '../../state.js'
 import { ScrollPanel } from '../components/table.js'
-import { number, shorten } from '../format.js'
+import { formatNumber, shorten } from '../format.js'
 import { applications } from '../history.js'
 import { buildGraph, type Edge } from './graph.js'
 
@@ -47,7 +47,7 @@ export function Topology({ state }: { state: State }) {
             d={pathOf(edge)}
             stroke-width={1.25 + 1.5 * Math.log10(1 + edge.perSecond)}
           >
-            <title>{number(edge.perSecond)} per second</title>
+            <title>{formatNumber(edge.perSecond)} per second</title>
           </path>
         ))}
         {columns.map((boxes, column) =>

@@ -2,7 +2,7 @@ import type { Transformations } from '../../state.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { number } from '../format.js'
+import { formatNumber } from '../format.js'
 
 const STATES = {
   ACTIVE: 'Collecting changes',
@@ -24,7 +24,7 @@ export function TransformationTables({ newest, work }: Transformations) {
         columns={[
           { title: 'Description', cell: row => row.description },
           { title: 'State', cell: row => STATES[row.state] },
-          { title: 'Changes', kind: 'numeric', cell: row => number(row.sequence + 1) },
+          { title: 'Changes', kind: 'numeric', cell: row => formatNumber(row.sequence + 1) },
           { title: 'Applied at', cell: row => row.appliedAtMs >= 0 && <Time ms={row.appliedAtMs} /> },
           { title: 'Applied by', cell: row => row.applyRequester },
           { title: 'ID', kind: 'code', cell: row => row.id }
@@ -36,7 +36,7 @@ export function TransformationTables({ newest, work }: Transformations) {
         textOf={row => row.node}
         columns={[
           { title: 'Node', cell: row => row.node },
-          { title: 'Events left to rewrite', kind: 'numeric', cell: row => number(row.eventsLeft) },
+          { title: 'Events left to rewrite', kind: 'numeric', cell: row => formatNumber(row.eventsLeft) },
           { title: 'Old content', cell: row => OLD_CONTENT[row.oldContent] },
           work.some(row => row.obstacle) && {
             title: 'Blocked because',

@@ -4,7 +4,7 @@ import { reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
 import { asSoleMember } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
-import type { PendingStore } from '../../rpc/protocol.js'
+import type { UnverifiedStore } from '../../rpc/protocol.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from '../leader-history.js'
 
 export interface PreservedStoreVerifierOptions extends LeaderHistoryOptions {
@@ -17,7 +17,7 @@ interface Check {
   /** Set once the event files have been verified. */
   verified?: LastEvent
   state: 'due' | 'running' | 'fits' | 'refused'
-  report: PendingStore
+  report: UnverifiedStore
   /** When to retry a failed repair, on the monotonic clock. */
   retryAtMs?: number
 }
@@ -41,7 +41,7 @@ export class PreservedStoreVerifier {
   }
 
   /** The stores that are being verified or have been rejected. */
-  get pending(): PendingStore[] {
+  get pending(): UnverifiedStore[] {
     return [...this.#checks.values()].map(({ report }) => report)
   }
 

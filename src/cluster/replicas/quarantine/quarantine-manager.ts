@@ -3,7 +3,7 @@ import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
 import type { QuarantinedEvents, QuarantinedRange, QuarantineEntry } from '../../../eventstore/index.js'
 import { DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
-import { type Evidence, StorageCorruptionError } from '../../../storage/index.js'
+import { type Justification, StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { ComponentOptions } from '../../metadata/component-options.js'
 import { checkName } from '../../metadata/names.js'
@@ -298,7 +298,7 @@ export class QuarantineManager {
     return { missing: reasons.join('; ') || 'no other member is known' }
   }
 
-  #purge(state: EntryState, evidence: Evidence): Promise<undefined> {
+  #purge(state: EntryState, evidence: Justification): Promise<undefined> {
     const { eventStore, log } = this.options
     const { id, context } = state.entry
     return this.#locked(state, async () => {

@@ -12,7 +12,7 @@ import type { ConsensusMetrics } from '../metrics.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { ReadBarriers } from '../requests/read-barriers.js'
 
-export interface AppliedStateNeeds {
+export interface AppliedStateDeps {
   readonly replica: Pick<
     Replica,
     'group' | 'core' | 'applied' | 'membership' | 'history' | 'stateDigest' | 'stop' | 'wake' | 'changed'
@@ -36,11 +36,11 @@ export class AppliedState {
   #movedMs = 0
   #checkedMs = 0
 
-  constructor(private readonly needs: AppliedStateNeeds) {}
+  constructor(private readonly deps: AppliedStateDeps) {}
 
   /** Index of the last entry that was applied or is covered by an installed state. */
   get index(): Index {
-    return this.needs.replica.applied.index
+    return this.deps.replica.applied.index
   }
 
   /** How long committed entries have been waiting without any of them being applied. */
@@ -49,7 +49,7 @@ export class AppliedState {
   }
 
   checkProgress(nowMs: number): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const { index } = replica.applied
     if (index !== this.#seenIndex || index >= replica.core.raft.log.committed) this.#movedMs = nowMs
     this.#seenIndex = index
@@ -58,7 +58,7 @@ export class AppliedState {
   }
 
   entryApplied(entry: Entry, result: unknown): void {
-    const { replica, machine, pending, reads, metrics } = this.needs
+    const { replica, machine, pending, reads, metrics } = this.deps
     const { index, term } = entry
     const isForMachine = entry.kind === EntryKind.normal && entry.data.length > 0
     replica.applied = { index, term }
@@ -70,7 +70,7 @@ export class AppliedState {
   }
 
   batchApplied(responses: readonly Message[]): void {
-    const { replica, inbox, view, peers } = this.needs
+    const { replica, inbox, view, peers } = this.deps
     const { index } = replica.applied
     inbox.deliver(responses)
     // Entries that are applied locally and stored on every active member are unlikely to be read again soon.
@@ -81,7 +81,7 @@ export class AppliedState {
 
   /** Applies a configuration entry. */
   configure(entry: Entry): void {
-    const { replica, machine, gate, configured } = this.needs
+    const { replica, machine, gate, configured } = this.deps
     const change = decodeConfChange(entry.data)
     const before = replica.membership
     replica.core.applyConfChange(entry.index, change, conf => {
@@ -94,12 +94,12 @@ export class AppliedState {
 
   /** Passes a configuration entry that an installed state already covers to the core, which may still need it. */
   passConfiguration(entry: Entry): void {
-    this.needs.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
+    this.deps.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
   }
 
   /** Moves the replica to the position of a state received from another node. The entries that it covers are not applied again. */
   installed(position: GroupPosition): void {
-    const { replica, machine } = this.needs
+    const { replica, machine } = this.deps
     const { index, term, membership, stateDigest } = position
     if (membership !== undefined) replica.membership = { ...membership, self: replica.membership.self }
     replica.history.reset(position)
@@ -110,7 +110,7 @@ export class AppliedState {
 
   /** Stops the group on this node, because skipping the entry would make this replica diverge. Other groups keep running. */
   applyFailed(entry: Entry | undefined, cause: unknown): void {
-    const { replica, logger } = this.needs
+    const { replica, logger } = this.deps
     const { group } = replica
     const index = entry?.index ?? replica.applied.index
     logger.error({ group, index, error: cause }, 'stopping replication group: failed to apply an entry')

@@ -1,9 +1,9 @@
 import { type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
-import type { ApplyTask, Loop } from '../scheduling/loop.js'
+import type { ApplyTask, GroupScheduler } from '../scheduling/group-scheduler.js'
 import type { AppliedState } from './applied-state.js'
 
-export interface ApplierNeeds {
+export interface ApplierDeps {
   readonly state: Pick<
     AppliedState,
     'index' | 'configure' | 'passConfiguration' | 'entryApplied' | 'batchApplied' | 'applyFailed'
@@ -11,7 +11,7 @@ export interface ApplierNeeds {
   readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endBatch' | 'needsDurableCommit'>
   /** Returns undefined if the durable commit index covers `index`. Otherwise returns a promise, after which the caller should retry. */
   readonly persistCommit: (index: Index) => Promise<void> | undefined
-  readonly loop: Pick<Loop, 'wakeApply'>
+  readonly loop: Pick<GroupScheduler, 'wakeApply'>
   readonly now: () => number
 }
 
@@ -28,7 +28,7 @@ export class Applier implements ApplyTask {
   #isHeld = false
   #onHeld: () => void = () => {}
 
-  constructor(private readonly needs: ApplierNeeds) {}
+  constructor(private readonly deps: ApplierDeps) {}
 
   get isIdle(): boolean {
     return this.#queue.length === 0
@@ -36,7 +36,7 @@ export class Applier implements ApplyTask {
 
   add(batch: Message): void {
     this.#queue.push(batch)
-    this.needs.loop.wakeApply(this)
+    this.deps.loop.wakeApply(this)
   }
 
   stop(): void {
@@ -55,7 +55,7 @@ export class Applier implements ApplyTask {
 
   release(): void {
     this.#isHeld = false
-    this.needs.loop.wakeApply(this)
+    this.deps.loop.wakeApply(this)
   }
 
   /** Applies entries until the deadline `untilMs`. Returns true if it ran out of time with work remaining. */
@@ -63,7 +63,7 @@ export class Applier implements ApplyTask {
     if (this.#isStopped) return false
     let steps = 0
     while (!this.#isWaiting && !this.#isHeld && this.#queue.length > 0) {
-      if (++steps % CHECK_EVERY === 0 && this.needs.now() >= untilMs) return true
+      if (++steps % CHECK_EVERY === 0 && this.deps.now() >= untilMs) return true
       const batch = this.#queue[0]!
       const entry = batch.entries[this.#position]
       if (entry === undefined) this.#endBatch(batch)
@@ -73,7 +73,7 @@ export class Applier implements ApplyTask {
   }
 
   #applyNext(entry: Entry): void {
-    const applied = this.needs.state.index
+    const applied = this.deps.state.index
     try {
       if (entry.index <= applied) {
         this.#skip(entry)
@@ -84,27 +84,27 @@ export class Applier implements ApplyTask {
       }
       this.#apply(entry)
     } catch (error) {
-      this.needs.state.applyFailed(entry, error)
+      this.deps.state.applyFailed(entry, error)
     }
   }
 
   #skip(entry: Entry): void {
-    if (entry.kind !== EntryKind.normal) this.needs.state.passConfiguration(entry)
+    if (entry.kind !== EntryKind.normal) this.deps.state.passConfiguration(entry)
     this.#isPrepared = false
     this.#position++
   }
 
   #apply(entry: Entry): void {
     let result: unknown
-    if (entry.kind !== EntryKind.normal) this.needs.state.configure(entry)
+    if (entry.kind !== EntryKind.normal) this.deps.state.configure(entry)
     else if (entry.data.length > 0) {
-      const persisting = this.needs.machine.needsDurableCommit && this.needs.persistCommit(entry.index)
+      const persisting = this.deps.machine.needsDurableCommit && this.deps.persistCommit(entry.index)
       if (persisting) {
         this.#wait(persisting, entry, () => {})
         return
       }
       if (!this.#isPrepared) {
-        const preparing = this.needs.machine.prepare(entry.data)
+        const preparing = this.deps.machine.prepare(entry.data)
         if (preparing !== undefined) {
           this.#wait(preparing, entry, () => {
             this.#isPrepared = true
@@ -113,26 +113,26 @@ export class Applier implements ApplyTask {
         }
       }
       this.#isPrepared = false
-      result = this.needs.machine.apply(entry)
+      result = this.deps.machine.apply(entry)
     }
     this.#position++
-    this.needs.state.entryApplied(entry, result)
+    this.deps.state.entryApplied(entry, result)
   }
 
   #endBatch(batch: Message): void {
     try {
-      const ending = this.needs.machine.endBatch()
+      const ending = this.deps.machine.endBatch()
       if (ending === undefined) this.#finish(batch)
       else this.#wait(ending, undefined, () => this.#finish(batch))
     } catch (error) {
-      this.needs.state.applyFailed(undefined, error)
+      this.deps.state.applyFailed(undefined, error)
     }
   }
 
   #finish(batch: Message): void {
     this.#queue.shift()
     this.#position = 0
-    this.needs.state.batchApplied(batch.responses)
+    this.deps.state.batchApplied(batch.responses)
   }
 
   #wait(promise: Promise<void>, entry: Entry | undefined, then: () => void): void {
@@ -143,11 +143,11 @@ export class Applier implements ApplyTask {
         if (!this.#isStopped) then()
         // Resolve `hold` even if the group has stopped in the meantime.
         this.#onHeld()
-        if (!this.#isStopped) this.needs.loop.wakeApply(this)
+        if (!this.#isStopped) this.deps.loop.wakeApply(this)
       },
       (error: unknown) => {
         this.#isWaiting = false
-        if (!this.#isStopped) this.needs.state.applyFailed(entry, error)
+        if (!this.#isStopped) this.deps.state.applyFailed(entry, error)
         this.#onHeld()
       }
     )

@@ -4,7 +4,7 @@ import type { Replica } from '../group/replica.js'
 import { encodeStateDigest } from '../messages/extensions.js'
 import type { Sender } from '../messages/sender.js'
 
-export interface StateComparisonNeeds {
+export interface StateComparisonDeps {
   readonly replica: Pick<Replica, 'core' | 'applied' | 'stateDigest' | 'isLeader' | 'wake'>
   readonly machine: Pick<StateMachine, 'stateDigest'>
   readonly sender: Pick<Sender, 'send'>
@@ -18,11 +18,11 @@ export class StateComparison {
   #sentIndex: Index = 0
   #repeatAtMs = 0
 
-  constructor(private readonly needs: StateComparisonNeeds) {}
+  constructor(private readonly deps: StateComparisonDeps) {}
 
   /** Sends the digest if this node is the leader and the digest is new or due to be resent. Called once a second. */
   send(nowMs: number): void {
-    const { replica, machine, sender } = this.needs
+    const { replica, machine, sender } = this.deps
     const { index } = replica.applied
     const { id: from, term, tracker } = replica.core.raft
     if (!replica.isLeader || machine.stateDigest === undefined || tracker.ids.length === 1) return

@@ -17,7 +17,7 @@ import { MembershipChange } from '../members/membership-change.js'
 import { MetadataProposer } from '../members/metadata-proposer.js'
 import { Peers } from '../members/peers.js'
 import { Inbox } from '../messages/inbox.js'
-import { Notices } from '../messages/notices.js'
+import { MembershipNotices } from '../messages/notices.js'
 import { Sender } from '../messages/sender.js'
 import { PendingProposals } from '../requests/pending-proposals.js'
 import { Proposer } from '../requests/proposer.js'
@@ -115,7 +115,7 @@ export function createComponents(
     outbox,
     metrics
   })
-  const notices = new Notices({ replica, sender, peers, disks })
+  const notices = new MembershipNotices({ replica, sender, peers, disks })
   const forkGuard = new ForkGuard({ replica, peers, sender, logger })
   const inbox = new Inbox({ quiescence, replica, notices, forkGuard, sender, peers, limits, now })
 

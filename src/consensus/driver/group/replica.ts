@@ -19,7 +19,7 @@ import type { InitialState } from '../lifecycle/initial-state.js'
 import { isSoleVoter, memberById } from '../members/membership.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-export interface ReplicaNeeds {
+export interface ReplicaDeps {
   readonly view: LogView
   readonly raft: RaftDefaults
   readonly random: () => number
@@ -58,7 +58,7 @@ export class Replica {
   constructor(
     readonly group: number,
     { position, membership, hardState, confEntries, history }: InitialState,
-    private readonly needs: ReplicaNeeds
+    private readonly deps: ReplicaDeps
   ) {
     this.applied = { index: position.index, term: position.term }
     this.membership = membership
@@ -66,18 +66,18 @@ export class Replica {
     this.stateDigest = new StateDigest(position.index, position.stateDigest, (index, isEqual) =>
       this.#stateCompared(index, isEqual)
     )
-    this.wake = needs.wake
+    this.wake = deps.wake
     this.core = new RaftCore({
       id: membership.self,
       // The spread must not come first. V8 would give each group's options a separate hidden class, which slows down every tick.
-      ...needs.raft,
-      log: needs.view,
+      ...deps.raft,
+      log: deps.view,
       hardState,
       applied: position.index,
       conf: membership.conf,
       confIndexes: confEntries.map(({ index }) => index),
-      random: () => biasByPriority(needs.random(), this.membership),
-      trace: traceTo(needs.logger, group)
+      random: () => biasByPriority(deps.random(), this.membership),
+      trace: traceTo(deps.logger, group)
     })
   }
 
@@ -166,7 +166,7 @@ export class Replica {
         if (condition()) finish(true)
         else if (this.failure !== undefined) finish(false)
       }
-      const timer = this.needs.clock.after(withinMs, () => finish(condition()))
+      const timer = this.deps.clock.after(withinMs, () => finish(condition()))
       const unwatch = this.watch(check)
     })
   }
@@ -174,22 +174,22 @@ export class Replica {
   markRemoved(): void {
     if (this.isRemoved) return
     this.isRemoved = true
-    this.needs.logger.info({ group: this.group }, 'this node was removed from the replication group')
-    this.needs.events.removed(this.group)
+    this.deps.logger.info({ group: this.group }, 'this node was removed from the replication group')
+    this.deps.events.removed(this.group)
     this.changed()
   }
 
   failOnFork(fork: Fork): void {
     if (this.failure !== undefined) return
     this.fork = fork
-    this.needs.metrics.forks++
+    this.deps.metrics.forks++
     this.fail(describeFork(fork), undefined)
   }
 
   /** Logs the reason and stops the group on this node only. The replica no longer votes or acknowledges, and its data is left untouched. */
   fail(reason: string, cause: unknown): void {
     if (this.failure !== undefined) return
-    this.needs.logger.error(
+    this.deps.logger.error(
       { group: this.group, reason, error: cause },
       'stopping replication group on this node'
     )
@@ -198,12 +198,12 @@ export class Replica {
 
   /** Like `fail`, for callers that have already logged the reason. */
   stop(failure: GroupFailedError): void {
-    if (this.failure === undefined) this.needs.failed(failure)
+    if (this.failure === undefined) this.deps.failed(failure)
   }
 
   /** A mismatch is only reported, because two members cannot determine which of them is wrong. */
   #stateCompared(index: Index, isEqual: boolean): void {
-    const { metrics, logger } = this.needs
+    const { metrics, logger } = this.deps
     metrics.digestComparisons++
     if (isEqual) return
     metrics.digestMismatches++

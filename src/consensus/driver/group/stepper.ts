@@ -5,11 +5,11 @@ import type { Inbox } from '../messages/inbox.js'
 import type { Sender } from '../messages/sender.js'
 import type { Proposer } from '../requests/proposer.js'
 import type { Reader } from '../requests/reader.js'
-import type { StepTask } from '../scheduling/loop.js'
+import type { StepTask } from '../scheduling/group-scheduler.js'
 import type { Ticks, Timing } from '../timing.js'
 import type { Replica } from './replica.js'
 
-export interface StepperNeeds {
+export interface StepperDeps {
   readonly replica: Pick<
     Replica,
     | 'core'
@@ -39,13 +39,13 @@ export class Stepper implements StepTask {
   #idleTicks: number
   #isHeld = false
 
-  constructor(private readonly needs: StepperNeeds) {
-    this.#idleTicks = Math.ceil(needs.timing.initialElectionMs / needs.ticks.tickMs)
+  constructor(private readonly deps: StepperDeps) {
+    this.#idleTicks = Math.ceil(deps.timing.initialElectionMs / deps.ticks.tickMs)
   }
 
   /** Runs one step, until the deadline `untilMs` at most. Returns true if messages remain in the inbox. */
   step(untilMs: number): boolean {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (replica.failure !== undefined || this.#isHeld) return false
     const hasMore = replica.guarded(() => this.#run(untilMs)) ?? false
     replica.changed()
@@ -53,7 +53,7 @@ export class Stepper implements StepTask {
   }
 
   tick(): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (this.#idleTicks > 0 && !replica.hasLeader) this.#idleTicks--
     else if (!this.#isHeld) replica.guarded(core => this.#tickCore(core))
   }
@@ -65,11 +65,11 @@ export class Stepper implements StepTask {
 
   release(): void {
     this.#isHeld = false
-    this.needs.replica.wake()
+    this.deps.replica.wake()
   }
 
   #run(untilMs: number): boolean {
-    const { replica, inbox, proposer, reader } = this.needs
+    const { replica, inbox, proposer, reader } = this.deps
     if (inbox.stepResponses()) replica.changed()
     const hasMore = inbox.stepMessages(untilMs)
     const waitingBefore = proposer.waiting
@@ -81,7 +81,7 @@ export class Stepper implements StepTask {
   }
 
   #handleReady(core: RaftCore): void {
-    const { replica, inbox, reader, sender, appender, commitNotices, roleChanged } = this.needs
+    const { replica, inbox, reader, sender, appender, commitNotices, roleChanged } = this.deps
     const { commit } = appender
     while (core.hasReady()) {
       replica.extendHistory()
@@ -100,7 +100,7 @@ export class Stepper implements StepTask {
     const { raft } = core
     core.tick()
     // A voter campaigns when its leader goes silent. Other members must forget the leader here, or they would wait for it forever.
-    const isSilent = raft.electionElapsed >= this.needs.ticks.electionTicksMax
-    if (isSilent && !raft.isPromotable && this.needs.replica.hasLeader) core.forgetLeader()
+    const isSilent = raft.electionElapsed >= this.deps.ticks.electionTicksMax
+    if (isSilent && !raft.isPromotable && this.deps.replica.hasLeader) core.forgetLeader()
   }
 }

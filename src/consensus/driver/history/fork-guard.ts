@@ -13,7 +13,7 @@ import {
 import type { Sender } from '../messages/sender.js'
 import { findTerm, nextDigest } from './history.js'
 
-export interface ForkGuardNeeds {
+export interface ForkGuardDeps {
   readonly replica: Pick<
     Replica,
     | 'group'
@@ -41,7 +41,7 @@ export class ForkGuard {
   /** The members whose fork this leader has already logged. */
   readonly #logged = new Set<MemberId>()
 
-  constructor(private readonly needs: ForkGuardNeeds) {}
+  constructor(private readonly deps: ForkGuardDeps) {}
 
   /** The fork, if any, that has prevented this member and a peer from voting for each other since the group last had a leader. */
   get blockedElection(): Fork | undefined {
@@ -49,14 +49,14 @@ export class ForkGuard {
   }
 
   leaderChanged(): void {
-    if (this.needs.replica.hasLeader) this.#blockedElection = undefined
+    if (this.deps.replica.hasLeader) this.#blockedElection = undefined
   }
 
   /**
    * Checks a peer's message, and returns true if it must not reach the core. Stops the replica if it cannot follow the leader's history.
    */
   intercept(message: Message): boolean {
-    const isCurrent = message.term >= this.needs.replica.core.raft.term
+    const isCurrent = message.term >= this.deps.replica.core.raft.term
     switch (message.type) {
       case MessageType.append:
         return isCurrent && this.#interceptAppend(message)
@@ -80,7 +80,7 @@ export class ForkGuard {
   /** Returns whether the state that a leader offers at this position comes from a different history than this replica's. */
   contradictsState(position: GroupPosition): boolean {
     const { index, term, digest, terms = [], recentDigests = [] } = position
-    const { committed } = this.needs.replica.core.raft.log
+    const { committed } = this.deps.replica.core.raft.log
     const firstRecent = index - recentDigests.length
     return (
       this.#contradicts(index, term, digest) ||
@@ -99,7 +99,7 @@ export class ForkGuard {
    * that its state reflects its whole history. The leader keeps resending its messages meanwhile.
    */
   stop(leader: MemberId, head: LogHead): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (replica.applied.index >= replica.core.raft.log.committed)
       replica.failOnFork(this.#fork('diverged', leader, head))
   }
@@ -115,11 +115,11 @@ export class ForkGuard {
 
   /** Compares the entries that this log already has. In steady state there are none. */
   #contradictsEntries(append: Message): boolean {
-    const { core, history } = this.needs.replica
+    const { core, history } = this.deps.replica
     const { lastIndex } = core.raft.log
     if (append.index >= lastIndex) return false
     // A leader on an older release sends no digest. In that case only the entries are compared, not the log that precedes them.
-    const isAttached = this.needs.replica.termAt(append.index) === append.logTerm
+    const isAttached = this.deps.replica.termAt(append.index) === append.logTerm
     let digest = readLogDigest(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
     for (const entry of append.entries) {
       if (entry.index > lastIndex) break
@@ -131,7 +131,7 @@ export class ForkGuard {
 
   /** A member that has committed beyond an append acknowledges its commit index. Only the leader can detect that it lacks that entry. */
   #interceptAcknowledgement(response: Message): boolean {
-    const { replica, sender, peers, logger } = this.needs
+    const { replica, sender, peers, logger } = this.deps
     const { from, term, index, logTerm, reject } = response
     const { raft } = replica.core
     if (reject || term !== raft.term || !replica.isLeader) return false
@@ -153,7 +153,7 @@ export class ForkGuard {
    * that entry, and would never resend it.
    */
   #interceptRollback(message: Message, index: Index, term: Term | undefined): boolean {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const { committed, lastIndex } = replica.core.raft.log
     if (index <= committed) return false
     if (index <= lastIndex && !this.#differs(index, term, readLogDigest(message))) return false
@@ -170,7 +170,7 @@ export class ForkGuard {
     if (term === 0) return false
     if (!this.#contradicts(index, term, readLogDigest(message)) && !this.#contradictsSample(message))
       return false
-    if (!this.needs.replica.hasLeader)
+    if (!this.deps.replica.hasLeader)
       this.#blockedElection = this.#fork('blockedElection', from, { index, term })
     return true
   }
@@ -180,7 +180,7 @@ export class ForkGuard {
     const sample = readTermSample(vote)
     if (sample === undefined) return false
     // If the sender has not committed the entry, this log may legitimately have one from a different term at that index.
-    const isComparable = sample.index <= voteCommit || this.needs.replica.termAt(sample.index) === term
+    const isComparable = sample.index <= voteCommit || this.deps.replica.termAt(sample.index) === term
     return isComparable && this.#contradicts(sample.index, term, sample.digest)
   }
 
@@ -189,7 +189,7 @@ export class ForkGuard {
    * uncommitted entry from another term, but never a committed one (Raft §5.4), and the same index and term imply identical logs (§5.3).
    */
   #contradicts(index: Index, term: Term | undefined, digest: number | undefined): boolean {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const mustMatch =
       index <= replica.core.raft.log.committed || (term !== undefined && replica.termAt(index) === term)
     return mustMatch && this.#differs(index, term, digest)
@@ -197,13 +197,13 @@ export class ForkGuard {
 
   /** A term or digest that is unknown on either side is treated as a match. */
   #differs(index: Index, term: Term | undefined, digest: number | undefined): boolean {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (term !== undefined && (replica.termAt(index) ?? term) !== term) return true
     return digest !== undefined && (replica.history.digestAt(index) ?? digest) !== digest
   }
 
   #fork(kind: Fork['kind'], peer: MemberId, peerHead: LogHead): Fork {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const { lastIndex: index, lastTerm: term } = replica.core.raft.log
     return {
       kind,

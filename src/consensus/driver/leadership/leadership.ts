@@ -8,7 +8,7 @@ import type { ConsensusMetrics } from '../metrics.js'
 import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
 
-export interface LeadershipNeeds {
+export interface LeadershipDeps {
   readonly replica: Pick<
     Replica,
     'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore' | 'waitUntil'
@@ -25,14 +25,14 @@ export interface LeadershipNeeds {
 export class Leadership {
   #isTransferring = false
 
-  constructor(private readonly needs: LeadershipNeeds) {}
+  constructor(private readonly deps: LeadershipDeps) {}
 
   /**
    * Transfers leadership to `node`, or to the best candidate. Resolves with the new leader's node name. Rejects with `NotLeaderError` on a
    * follower, and with `MembershipError` if there is no suitable target or the transfer times out.
    */
   async transfer(node?: string): Promise<string> {
-    const { replica, peers, metrics, timing } = this.needs
+    const { replica, peers, metrics, timing } = this.deps
     if (!replica.isLeader) throw peers.notLeader()
     const target = node === undefined ? this.#bestTarget() : this.#namedTarget(node)
     metrics.transfersStarted++
@@ -55,7 +55,7 @@ export class Leadership {
 
   /** Starts a transfer without waiting for it, and logs any failure. Does nothing while a previous call is in progress. */
   startTransfer(node?: string): void {
-    const { replica, logger } = this.needs
+    const { replica, logger } = this.deps
     if (this.#isTransferring) return
     this.#isTransferring = true
     this.transfer(node)
@@ -69,14 +69,14 @@ export class Leadership {
 
   /** Starts a transfer only if the other members form a quorum. A group that needs this node's vote would lose its leader and its reads. */
   transferIfQuorumRemains(): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (replica.failure === undefined && replica.isLeader && this.#hasQuorumWithoutSelf())
       this.startTransfer()
   }
 
   /** Tries each eligible voter until one takes over. Starts no new attempt after `closeTimeoutMs`. */
   async transferToAnyVoter(): Promise<void> {
-    const { replica, peers, logger, timing, now } = this.needs
+    const { replica, peers, logger, timing, now } = this.deps
     const untilMs = now() + timing.closeTimeoutMs
     const tried = new Set<MemberId>()
     while (replica.failure === undefined && replica.isLeader && now() < untilMs) {
@@ -94,7 +94,7 @@ export class Leadership {
 
   /** Returns the best voter to take over, ranked by priority and then by log length, or undefined if there is none. */
   findTarget(excluded: ReadonlySet<MemberId> = new Set()): MemberId | undefined {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const { tracker } = replica.core.raft
     const rank = (id: MemberId) => memberById(replica.membership, id)?.priority ?? 0
     const candidates = [...tracker.config.voters].filter(
@@ -108,7 +108,7 @@ export class Leadership {
 
   /** Returns whether the other members can elect a leader and commit entries without this one. */
   #hasQuorumWithoutSelf(): boolean {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const { self } = replica.membership
     const { voters, outgoing } = replica.core.raft.tracker.config
     return [voters, outgoing].every(half => {
@@ -118,14 +118,14 @@ export class Leadership {
   }
 
   #bestTarget(): MemberId {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const target = this.findTarget()
     if (target !== undefined) return target
     throw new MembershipError('AXONIQ-2100', `replication group ${replica.group} has no other active primary`)
   }
 
   #namedTarget(node: string): MemberId {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const member = replica.membership.members.find(candidate => candidate.node === node)
     const group = `replication group ${replica.group}`
     if (member === undefined) throw new MembershipError('AXONIQ-2307', `${node} is not a member of ${group}`)
@@ -145,7 +145,7 @@ export class Leadership {
    * leader with a large apply backlog could not serve clients at first.
    */
   async #awaitReadiness(target: MemberId): Promise<void> {
-    const { replica, peers, limits, timing } = this.needs
+    const { replica, peers, limits, timing } = this.deps
     const { raft } = replica.core
     const hasResponded = () => raft.tracker.progress.get(target)?.recentActive === true
     const isNear = () => (peers.reportOf(target)?.applied ?? 0) + limits.applyLagMax >= raft.log.committed

@@ -4,7 +4,7 @@ import { memberById } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { Timing } from '../timing.js'
 
-export interface PreferredLeaderNeeds {
+export interface PreferredLeaderDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader'>
   readonly peers: Pick<Peers, 'canTakeOver'>
   readonly timing: Timing
@@ -22,14 +22,14 @@ export class PreferredLeader {
   #leader: MemberId = NONE
   #ledSinceMs: number | undefined
 
-  constructor(private readonly needs: PreferredLeaderNeeds) {}
+  constructor(private readonly deps: PreferredLeaderDeps) {}
 
   /**
    * Returns the node to transfer leadership to now, if any. Must be called periodically on every member, so that each one tracks leader
    * changes.
    */
   find(nowMs: number): string | undefined {
-    const { replica, timing } = this.needs
+    const { replica, timing } = this.deps
     this.#noteLeader(replica.core.raft.leader, nowMs)
     const candidate = replica.isLeader ? this.#betterMember(this.#committedBefore) : undefined
     this.#committedBefore = replica.core.raft.log.committed
@@ -45,12 +45,12 @@ export class PreferredLeader {
 
   /** Returns whether the leader has been unchanged for at least `preferPauseMs`. */
   isSettled(nowMs: number): boolean {
-    const { timing } = this.needs
+    const { timing } = this.deps
     return this.#ledSinceMs !== undefined && nowMs - this.#ledSinceMs >= timing.preferPauseMs
   }
 
   #noteLeader(leader: MemberId, nowMs: number): void {
-    const { timing } = this.needs
+    const { timing } = this.deps
     if (leader === NONE || leader === this.#leader) return
     if (this.#ledSinceMs !== undefined) this.#pausedUntilMs = this.#ledSinceMs + timing.preferPauseMs
     this.#leader = leader
@@ -59,7 +59,7 @@ export class PreferredLeader {
 
   /** Under load no member has the latest entry, so a member counts as caught up if it has what was committed at the previous check. */
   #betterMember(committedBefore: Index): string | undefined {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const { tracker } = replica.core.raft
     const own = memberById(replica.membership, replica.membership.self)?.priority ?? 0
     let best: { readonly node: string; readonly priority: number } | undefined

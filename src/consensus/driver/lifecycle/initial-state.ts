@@ -41,7 +41,7 @@ export interface InitialState {
   readonly history: History
 }
 
-export interface InitialStateNeeds {
+export interface InitialStateDeps {
   /** This node's name. */
   readonly node: string
   readonly log: LogStorage
@@ -56,17 +56,17 @@ export interface InitialStateNeeds {
 export async function loadInitialState(
   group: number,
   position: GroupPosition,
-  needs: InitialStateNeeds,
+  deps: InitialStateDeps,
   recentDigestsMax = 0
 ): Promise<InitialState> {
-  const { log, node } = needs
+  const { log, node } = deps
   if (position.index === 0 && log.lastIndex(group) === 0) {
-    const bootstrapped = newGroup(group, position, needs)
+    const bootstrapped = newGroup(group, position, deps)
     return { ...bootstrapped, history: new History(withDigest(bootstrapped.position), recentDigestsMax) }
   }
   const history = new History(withDigest(position), recentDigestsMax)
-  const scan = await scanLog(group, position.index, history, needs).catch((error: unknown) => {
-    needs.cache.release(group)
+  const scan = await scanLog(group, position.index, history, deps).catch((error: unknown) => {
+    deps.cache.release(group)
     throw error
   })
   const membership = membershipAt(position, scan.confEntries, node)
@@ -97,7 +97,7 @@ function withDigest(position: GroupPosition): GroupPosition {
 function newGroup(
   group: number,
   position: GroupPosition,
-  { log, node }: InitialStateNeeds
+  { log, node }: InitialStateDeps
 ): Omit<InitialState, 'history'> {
   const membership = withGate(position.membership ?? singleNodeMembership(node))
   const stored = log.hardState(group) ?? EMPTY_HARD_STATE
@@ -161,9 +161,9 @@ async function scanLog(
   group: number,
   applied: Index,
   history: History,
-  needs: InitialStateNeeds
+  deps: InitialStateDeps
 ): Promise<Pick<InitialState, 'confEntries' | 'cachedEntries'>> {
-  const { log, limits, cache } = needs
+  const { log, limits, cache } = deps
   const last = log.lastIndex(group)
   const confEntries: Entry[] = []
   let cachedEntries: Entry[] | undefined = []

@@ -15,7 +15,7 @@ import {
 } from '../../core/index.js'
 import type { GroupPosition, Member } from '../../ports.js'
 import { decodeTable, encodeTable } from '../members/membership.js'
-import { type InitialStateNeeds, loadInitialState } from './initial-state.js'
+import { type InitialStateDeps, loadInitialState } from './initial-state.js'
 
 /**
  * Recovers from permanent quorum loss by making this node the group's only member, like etcd's `--force-new-cluster`. Must run before the
@@ -24,11 +24,11 @@ import { type InitialStateNeeds, loadInitialState } from './initial-state.js'
  */
 export async function forceSingleMember(
   { group, position, excluded }: { group: number; position: GroupPosition; excluded: readonly MemberId[] },
-  needs: InitialStateNeeds
+  deps: InitialStateDeps
 ): Promise<void> {
-  const { log } = needs
-  const { membership, confEntries, hardState } = await loadInitialState(group, position, needs)
-  needs.cache.release(group)
+  const { log } = deps
+  const { membership, confEntries, hardState } = await loadInitialState(group, position, deps)
+  deps.cache.release(group)
   const last = log.lastIndex(group)
   if (last === 0)
     throw new StorageCorruptionError(
@@ -39,7 +39,7 @@ export async function forceSingleMember(
   const { self } = membership
   const known = tables.at(-1)?.members ?? membership.members
   // A member that inherited its predecessor's state may not have been added yet.
-  const own: Member = { id: self, node: needs.node, role: 'PRIMARY', priority: 0 }
+  const own: Member = { id: self, node: deps.node, role: 'PRIMARY', priority: 0 }
   const members = known.some(({ id }) => id === self) ? known : [...known, own]
   const removed = [...(tables.at(-1)?.removed ?? membership.removed ?? []), ...excluded]
   const conf = changes.reduce((state, change) => confStateAfter(state, change), membership.conf)

@@ -19,7 +19,7 @@ export interface ClosingGroup {
   readonly close: (error: GroupFailedError) => void
 }
 
-export interface ShutdownNeeds {
+export interface ShutdownDeps {
   readonly writer: Pick<LogWriter, 'refusal'>
   readonly clock: Pick<Clock, 'after'>
   readonly timing: Timing
@@ -31,7 +31,7 @@ export interface ShutdownNeeds {
  */
 export async function transferAllLeaderships(
   groups: readonly ClosingGroup[],
-  { clock, timing }: ShutdownNeeds
+  { clock, timing }: ShutdownDeps
 ): Promise<void> {
   const handovers = Promise.all(groups.map(group => group.components.leadership.transferToAnyVoter()))
   await withTimeout({ clock, timeoutMs: timing.closeTimeoutMs }, () => handovers)
@@ -40,9 +40,9 @@ export async function transferAllLeaderships(
 /** Waits for the pending proposals to complete, rejects any that remain, and closes the groups. */
 export async function drainAndCloseGroups(
   groups: readonly ClosingGroup[],
-  needs: ShutdownNeeds
+  deps: ShutdownDeps
 ): Promise<void> {
-  await Promise.all(groups.map(group => drain(group, needs)))
+  await Promise.all(groups.map(group => drain(group, deps)))
   for (const group of groups) {
     group.components.pending.rejectWaiting(() => shuttingDownError(group.id))
     // The next leader may or may not have these entries.
@@ -57,7 +57,7 @@ export async function drainAndCloseGroups(
  * Waits up to `closeTimeoutMs` for pending work to complete. A member that commits by itself keeps waiting as long as its disk is not full,
  * because no other node can finish its work. A member that depends on an active backup does not, as the backup may never return.
  */
-async function drain(group: ClosingGroup, { writer, timing }: ShutdownNeeds): Promise<void> {
+async function drain(group: ClosingGroup, { writer, timing }: ShutdownDeps): Promise<void> {
   const { replica, pending, gate } = group.components
   const isSettled = () => replica.failure !== undefined || (pending.count === 0 && !group.isBusy)
   const isAlone = () => gate.commitsLocally && writer.refusal === undefined

@@ -10,7 +10,7 @@ import type { StateSender } from '../snapshots/state-sender.js'
 import type { LogWriter, WritingGroup } from './log-writer.js'
 import type { StoredLog } from './stored-log.js'
 
-export interface AppenderNeeds {
+export interface AppenderDeps {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'failure' | 'fail' | 'wake' | 'changed'>
   readonly writer: Pick<LogWriter, 'write' | 'joinPending' | 'hasPending' | 'forget'>
   readonly view: Pick<StoredLog, 'put' | 'installed'>
@@ -35,7 +35,7 @@ export class Appender implements WritingGroup {
   constructor(
     readonly id: number,
     { hardState, bootstrapEntries }: InitialState,
-    private readonly needs: AppenderNeeds
+    private readonly deps: AppenderDeps
   ) {
     this.#hard = hardState
     this.#durableCommit = hardState.commit
@@ -48,7 +48,7 @@ export class Appender implements WritingGroup {
   }
 
   get isWriting(): boolean {
-    return this.needs.writer.hasPending(this)
+    return this.deps.writer.hasPending(this)
   }
 
   get isIdle(): boolean {
@@ -60,7 +60,7 @@ export class Appender implements WritingGroup {
    * state. Responses without a write of their own still wait for the earlier writes that they depend on.
    */
   store(append: Message): void {
-    const { replica, writer, view, disks, stateSender, inbox } = this.needs
+    const { replica, writer, view, disks, stateSender, inbox } = this.deps
     const hard = replica.core.hardState
     if (append.snapshot !== undefined) {
       stateSender.logReplaced(append.snapshot)
@@ -80,8 +80,8 @@ export class Appender implements WritingGroup {
 
   writeBootstrapEntries(): void {
     if (this.#bootstrapEntries.length === 0) return
-    this.#hard = this.needs.replica.core.hardState
-    this.needs.writer.write(this, this.#hard, { entries: this.#bootstrapEntries, responses: [] })
+    this.#hard = this.deps.replica.core.hardState
+    this.deps.writer.write(this, this.#hard, { entries: this.#bootstrapEntries, responses: [] })
     this.#bootstrapEntries = []
   }
 
@@ -93,8 +93,8 @@ export class Appender implements WritingGroup {
     if (index <= this.#durableCommit) return undefined
     assert(index <= this.#hard.commit, 'only committed entries are applied')
     this.writeBootstrapEntries()
-    this.needs.writer.write(this, this.#hard, { entries: [], responses: [] })
-    this.needs.replica.wake()
+    this.deps.writer.write(this, this.#hard, { entries: [], responses: [] })
+    this.deps.replica.wake()
     return new Promise(resolve => {
       this.#onWritten = resolve
     })
@@ -104,14 +104,14 @@ export class Appender implements WritingGroup {
    * Queues entries to apply. A follower finishes its write first, because the leader is waiting for it and few callers wait for the apply.
    */
   applyAfterWrite(batch: Message): void {
-    const { replica, applier } = this.needs
+    const { replica, applier } = this.deps
     if ((!replica.isLeader && this.isWriting) || this.#deferredBatches.length > 0)
       this.#deferredBatches.push(batch)
     else applier.add(batch)
   }
 
   stored(responses: readonly Message[], { commit }: HardState): void {
-    const { replica, inbox } = this.needs
+    const { replica, inbox } = this.deps
     if (replica.failure !== undefined) return
     this.#durableCommit = commit
     this.#onWritten?.()
@@ -123,23 +123,23 @@ export class Appender implements WritingGroup {
 
   diskFull(error: Error): void {
     this.#writeEnded()
-    this.needs.pending.diskFull(error)
+    this.deps.pending.diskFull(error)
   }
 
   fail(reason: string, cause: unknown): void {
-    this.needs.replica.fail(reason, cause)
+    this.deps.replica.fail(reason, cause)
   }
 
   stop(): void {
     this.#deferredBatches = []
     this.#onWritten?.()
-    this.needs.writer.forget(this)
+    this.deps.writer.forget(this)
   }
 
   #writeEnded(): void {
     if (this.#deferredBatches.length === 0) return
     const batches = this.#deferredBatches
     this.#deferredBatches = []
-    for (const batch of batches) this.needs.applier.add(batch)
+    for (const batch of batches) this.deps.applier.add(batch)
   }
 }

@@ -5,7 +5,7 @@ import type { LogWriter } from './log-writer.js'
 /** Interval for retrying leadership transfers while the disk is stalled. */
 const RETRY_MS = 1000
 
-export interface DiskWatchdogNeeds {
+export interface DiskWatchdogDeps {
   readonly writer: Pick<LogWriter, 'writingMs' | 'refusal'>
   readonly timing: Timing
   readonly logger: Logger
@@ -21,17 +21,17 @@ export class DiskWatchdog {
   #isSlow = false
   #hasEnded = false
 
-  constructor(private readonly needs: DiskWatchdogNeeds) {}
+  constructor(private readonly deps: DiskWatchdogDeps) {}
 
   /** Whether a write has been pending for more than two minimum election timeouts, or the disk is full. */
   get isStalled(): boolean {
-    const { writer, timing } = this.needs
+    const { writer, timing } = this.deps
     return writer.writingMs > 2 * timing.minElectionMs || writer.refusal !== undefined
   }
 
   /** Returns true if leadership should be transferred now: when the disk stalls, and then once a second until it recovers. */
   check(nowMs: number): boolean {
-    const { writer, timing, logger, onFatal } = this.needs
+    const { writer, timing, logger, onFatal } = this.deps
     const { writingMs } = writer
     if (writingMs > timing.diskTimeoutMs && !this.#hasEnded) {
       this.#hasEnded = true

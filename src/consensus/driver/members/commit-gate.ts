@@ -5,7 +5,7 @@ import type { Timing } from '../timing.js'
 import { memberName } from './membership.js'
 import type { Peers } from './peers.js'
 
-export interface CommitGateNeeds {
+export interface CommitGateDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'withCore'>
   readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
   readonly minActiveBackups: number
@@ -26,30 +26,30 @@ export interface GateRelaxation {
 export class CommitGate {
   #relaxed: GateRelaxation | undefined
 
-  constructor(private readonly needs: CommitGateNeeds) {
+  constructor(private readonly deps: CommitGateDeps) {
     this.#updateCore()
   }
 
   /** The gate rule for the current membership. */
   get rule(): GateRule {
-    return { members: this.needs.replica.membership.gate ?? [], required: this.required }
+    return { members: this.deps.replica.membership.gate ?? [], required: this.required }
   }
 
   /** Number of active backups that must store an entry before it is committed. It is lower while the gate is relaxed. */
   get required(): number {
-    const { gate = [] } = this.needs.replica.membership
-    const required = Math.min(this.needs.minActiveBackups, gate.length)
+    const { gate = [] } = this.deps.replica.membership
+    const required = Math.min(this.deps.minActiveBackups, gate.length)
     const relaxed = this.#relaxed
     return relaxed === undefined ? required : Math.min(required, relaxed.required)
   }
 
   /** Whether this node commits by itself: it is the sole voter, and no active backup is required. */
   get commitsLocally(): boolean {
-    return this.needs.replica.isSoleVoter && this.required === 0
+    return this.deps.replica.isSoleVoter && this.required === 0
   }
 
   relax(relaxation: GateRelaxation): void {
-    this.needs.replica.withCore(() => {
+    this.deps.replica.withCore(() => {
       this.#relaxed = relaxation
       this.#updateCore()
     })
@@ -60,7 +60,7 @@ export class CommitGate {
    * that removes them. Returns whether the gate was relaxed.
    */
   relaxForDead(departing: ReadonlySet<MemberId>): boolean {
-    const { replica, peers, logger, timing, now } = this.needs
+    const { replica, peers, logger, timing, now } = this.deps
     const { gate = [] } = replica.membership
     const dead = gate.filter(id => departing.has(id) && !peers.isActive(id))
     if (dead.length === 0) return false
@@ -75,13 +75,13 @@ export class CommitGate {
   }
 
   checkRelaxed(nowMs: number): void {
-    if (this.#relaxed === undefined || (this.needs.replica.isLeader && nowMs < this.#relaxed.untilMs)) return
+    if (this.#relaxed === undefined || (this.deps.replica.isLeader && nowMs < this.#relaxed.untilMs)) return
     this.#relaxed = undefined
     this.#updateCore()
   }
 
   membershipChanged(): void {
-    const { isLeader, membership } = this.needs.replica
+    const { isLeader, membership } = this.deps.replica
     const { gate = [] } = membership
     // A relaxation also ends when this node loses leadership.
     const isOver = this.#relaxed?.dead?.every(id => !gate.includes(id)) ?? false
@@ -91,7 +91,7 @@ export class CommitGate {
 
   /** Explains why a proposal was not committed, naming the members that block it so that the operator knows what to fix. */
   whyNotCommitted(): string {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const { isLeader, membership } = replica
     const late = 'it was not committed in time'
     if (!isLeader) return late
@@ -109,6 +109,6 @@ export class CommitGate {
   }
 
   #updateCore(): void {
-    this.needs.replica.core.setGate(this.rule)
+    this.deps.replica.core.setGate(this.rule)
   }
 }

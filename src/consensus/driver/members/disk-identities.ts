@@ -5,7 +5,7 @@ import type { Replica } from '../group/replica.js'
 import { decodeTable, isConfChange, memberById, storesLog } from './membership.js'
 import type { Peers } from './peers.js'
 
-export interface DiskIdentitiesNeeds {
+export interface DiskIdentitiesDeps {
   readonly replica: Pick<Replica, 'membership' | 'applied' | 'fail'>
   readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
   readonly log: Pick<LogStorage, 'identity'>
@@ -26,16 +26,16 @@ export class DiskIdentities {
   /** The identities in entries that are not applied yet, in log order. */
   #appended: AppendedDisks[] = []
 
-  constructor(private readonly needs: DiskIdentitiesNeeds) {}
+  constructor(private readonly deps: DiskIdentitiesDeps) {}
 
   /** This node's disk identity, or 0 if its log has none. */
   get own(): number {
-    return this.needs.log.identity ?? 0
+    return this.deps.log.identity ?? 0
   }
 
   /** The replicated identities, plus those that members have reported since. */
   get known(): Readonly<Record<MemberId, number>> {
-    const { members, self } = this.needs.replica.membership
+    const { members, self } = this.deps.replica.membership
     const known: Record<MemberId, number> = {}
     for (const { id } of members) {
       const disk = this.#replicatedIdentity(id) ?? (id === self ? this.own : this.#reported.get(id)) ?? 0
@@ -64,12 +64,12 @@ export class DiskIdentities {
     if (disk === 0) return true
     const known = this.#replicatedIdentity(from) ?? this.#reported.get(from)
     if (known !== undefined) return known === disk
-    if (memberById(this.needs.replica.membership, from) !== undefined) this.#reported.set(from, disk)
+    if (memberById(this.deps.replica.membership, from) !== undefined) this.#reported.set(from, disk)
     return true
   }
 
   membershipChanged(): void {
-    const { membership, applied } = this.needs.replica
+    const { membership, applied } = this.deps.replica
     const { members, self } = membership
     this.#appended = this.#appended.filter(({ index }) => index > applied.index)
     for (const id of this.#reported.keys())
@@ -80,7 +80,7 @@ export class DiskIdentities {
   }
 
   failOnMismatch(): void {
-    this.needs.replica.fail(
+    this.deps.replica.fail(
       `this node no longer has its votes and acknowledged entries: its journal was lost or replaced. ${REJOIN_ADVICE}`,
       undefined
     )
@@ -91,12 +91,12 @@ export class DiskIdentities {
    * none, and is not waited for.
    */
   get shouldPropose(): boolean {
-    const { self } = this.needs.replica.membership
-    const members = this.needs.replica.membership.members.filter(storesLog)
+    const { self } = this.deps.replica.membership
+    const members = this.deps.replica.membership.members.filter(storesLog)
     if (members.length <= 1 || members.every(({ id }) => this.#replicatedIdentity(id) !== undefined))
       return false
     const { known } = this
-    const { peers } = this.needs
+    const { peers } = this.deps
     const isAwaited = ({ id }: Member) =>
       id !== self && known[id] === undefined && peers.isActive(id) && peers.reportOf(id) === undefined
     const isUnreplicated = ({ id }: Member) =>
@@ -106,6 +106,6 @@ export class DiskIdentities {
 
   #replicatedIdentity(id: MemberId): number | undefined {
     const newest = this.#appended.findLast(({ disks }) => disks[id] !== undefined)
-    return (newest ?? this.needs.replica.membership).disks?.[id]
+    return (newest ?? this.deps.replica.membership).disks?.[id]
   }
 }

@@ -12,7 +12,7 @@ import { isConfChangePending, memberName } from './membership.js'
 import { type ChangePlan, confChangeTo, type MemberChange, planChange } from './membership-plan.js'
 import type { Peers } from './peers.js'
 
-export interface MembershipChangeNeeds {
+export interface MembershipChangeDeps {
   readonly replica: Pick<
     Replica,
     'group' | 'core' | 'membership' | 'applied' | 'isLeader' | 'withCore' | 'waitUntil'
@@ -35,10 +35,10 @@ export interface MembershipChangeNeeds {
 export class MembershipChange {
   #isRunning = false
 
-  constructor(private readonly needs: MembershipChangeNeeds) {}
+  constructor(private readonly deps: MembershipChangeDeps) {}
 
   async run(changes: readonly MemberChange[]): Promise<Membership> {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (this.#isRunning) {
       throw new MembershipError(
         'AXONIQ-2107',
@@ -54,7 +54,7 @@ export class MembershipChange {
   }
 
   async #change(changes: readonly MemberChange[]): Promise<Membership> {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     if (!replica.isLeader) throw peers.notLeader()
     const intended = planChange(replica.membership, changes)
     if (intended.departing.has(replica.membership.self)) await this.#transferLeadership(intended)
@@ -75,7 +75,7 @@ export class MembershipChange {
   }
 
   #checkUnchanged({ members, removed }: Membership): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const current = replica.membership
     if (JSON.stringify([members, removed]) === JSON.stringify([current.members, current.removed])) return
     throw new MembershipError(
@@ -89,7 +89,7 @@ export class MembershipChange {
    * former leader's vote, which it would deny because its log is longer. No node could then be elected.
    */
   async #transferLeadership({ departing }: ChangePlan): Promise<never> {
-    const { replica, peers, leadership } = this.needs
+    const { replica, peers, leadership } = this.deps
     const target = leadership.findTarget(departing)
     const node = target === undefined ? undefined : peers.nodeOf(target)
     if (node === undefined) {
@@ -102,7 +102,7 @@ export class MembershipChange {
   }
 
   async #awaitPreviousChange(plan: ChangePlan): Promise<void> {
-    const { replica, peers, gate, timing } = this.needs
+    const { replica, peers, gate, timing } = this.deps
     const { raft } = replica.core
     const isOver = () => !replica.isLeader || (!isConfChangePending(replica.core) && raft.hasCommittedInTerm)
     const isOverSoon = () => replica.waitUntil(timing.transferTimeoutMs, isOver)
@@ -124,7 +124,7 @@ export class MembershipChange {
 
   /** Proposes the desired membership, and resolves once it is applied locally. */
   async #propose(plan: ChangePlan, desired: Membership): Promise<Membership> {
-    const { replica, gate, disks, view, timing } = this.needs
+    const { replica, gate, disks, view, timing } = this.deps
     gate.relaxForDead(plan.departing)
     const { raft } = replica.core
     const { term } = raft
@@ -157,7 +157,7 @@ export class MembershipChange {
    * a round takes less than an election timeout (dissertation §4.2.1).
    */
   async #catchUp(id: MemberId): Promise<void> {
-    const { replica, replicationRoundsMax, timing, now } = this.needs
+    const { replica, replicationRoundsMax, timing, now } = this.deps
     for (let round = 0; round < replicationRoundsMax; round++) {
       const startedMs = now()
       await this.#reach(id, replica.core.raft.log.lastIndex)
@@ -170,7 +170,7 @@ export class MembershipChange {
   }
 
   async #reach(id: MemberId, index: number): Promise<void> {
-    const { replica, peers, stateSender, timing } = this.needs
+    const { replica, peers, stateSender, timing } = this.deps
     const matchOf = () => replica.core.raft.tracker.progress.get(id)?.match ?? 0
     while (matchOf() < index) {
       const last = matchOf()

@@ -6,7 +6,7 @@ import type { DiskIdentities } from './disk-identities.js'
 import { createTableUpdate, isConfChangePending, type MembershipTable, storesLog } from './membership.js'
 import type { Peers } from './peers.js'
 
-export interface MetadataProposerNeeds {
+export interface MetadataProposerDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'withCore'>
   readonly machine: Pick<StateMachine, 'featureVersionMax'>
   readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
@@ -16,14 +16,14 @@ export interface MetadataProposerNeeds {
 
 /** Proposes updates to the group's metadata through the log, so that all members adopt them at the same index. Use only on the leader. */
 export class MetadataProposer {
-  constructor(private readonly needs: MetadataProposerNeeds) {}
+  constructor(private readonly deps: MetadataProposerDeps) {}
 
   /**
    * Proposes a higher feature version once every member has reported that it supports it, so that members never apply an entry differently
    * during a rolling upgrade.
    */
   proposeFeatureVersion(): void {
-    const { replica, machine, peers, logger } = this.needs
+    const { replica, machine, peers, logger } = this.deps
     const { rules: current = 1, members, self } = replica.membership
     let supported = machine.featureVersionMax ?? 1
     for (const member of members) {
@@ -42,7 +42,7 @@ export class MetadataProposer {
 
   /** Proposes the reported disk identities, so that every member enforces them. */
   proposeDiskIdentities(): void {
-    const { disks } = this.needs
+    const { disks } = this.deps
     if (disks.shouldPropose) this.#propose({ disks: disks.known })
   }
 
@@ -51,7 +51,7 @@ export class MetadataProposer {
    * log makes all primaries delete the same events. Whatever a secondary has applied is durable there, in its log or its state.
    */
   proposePurgeFloor(): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const floor = this.#appliedBySecondaries()
     // The floor must be above the last configuration entry. Otherwise each entry that raises it would trigger another one.
     const hasAdvanced = floor > replica.core.raft.confIndex && floor > (replica.membership.purgeFloor ?? 0)
@@ -60,7 +60,7 @@ export class MetadataProposer {
 
   /** Returns the index that all active secondaries have applied, or 0 if none is active. */
   #appliedBySecondaries(): Index {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     const available = replica.membership.members.filter(
       ({ id, role }) => role === 'SECONDARY' && peers.isActive(id)
     )
@@ -70,7 +70,7 @@ export class MetadataProposer {
 
   /** Returns false if another configuration change is in progress, in which case the caller must retry later. */
   #propose(update: Omit<MembershipTable, 'members' | 'removed'>): boolean {
-    const { replica } = this.needs
+    const { replica } = this.deps
     if (isConfChangePending(replica.core)) return false
     const { members, self } = replica.membership
     replica.withCore(core => core.proposeConfChange(createTableUpdate(self, { members, ...update })))

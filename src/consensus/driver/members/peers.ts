@@ -5,7 +5,7 @@ import type { HeartbeatReport } from '../messages/extensions.js'
 import type { Timing } from '../timing.js'
 import { memberById } from './membership.js'
 
-export interface PeersNeeds {
+export interface PeersDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader'>
   /** Current node names by member id. They override the names in the membership, which are stale after a node is renamed. */
   readonly locatedNodes?: ReadonlyMap<MemberId, string>
@@ -28,32 +28,32 @@ export class Peers {
   readonly #learned = new Map<MemberId, string>()
   readonly #reports = new Map<MemberId, PeerReport>()
 
-  constructor(private readonly needs: PeersNeeds) {}
+  constructor(private readonly deps: PeersDeps) {}
 
   get leaderNode(): string | undefined {
-    const { leader } = this.needs.replica.core.raft
+    const { leader } = this.deps.replica.core.raft
     return leader === NONE ? undefined : this.nodeOf(leader)
   }
 
   /** Returns the error that redirects a caller to the leader. */
   notLeader(): NotLeaderError {
-    return new NotLeaderError(this.needs.replica.group, this.leaderNode)
+    return new NotLeaderError(this.deps.replica.group, this.leaderNode)
   }
 
   nodeOf(id: MemberId): string | undefined {
-    const member = memberById(this.needs.replica.membership, id)
+    const member = memberById(this.deps.replica.membership, id)
     if (member === undefined) return this.#learned.get(id)
-    return this.needs.locatedNodes?.get(id) ?? member.node
+    return this.deps.locatedNodes?.get(id) ?? member.node
   }
 
   idsOn(node: string): MemberId[] {
-    return this.needs.replica.membership.members
+    return this.deps.replica.membership.members
       .filter(({ id }) => this.nodeOf(id) === node)
       .map(({ id }) => id)
   }
 
   learn(id: MemberId, node: string): void {
-    if (memberById(this.needs.replica.membership, id) !== undefined) return
+    if (memberById(this.deps.replica.membership, id) !== undefined) return
     this.#learned.set(id, node)
     if (this.#learned.size <= LEARNED_MAX) return
     const [oldest] = this.#learned.keys()
@@ -70,7 +70,7 @@ export class Peers {
       featureVersionMax,
       isDiskStalled,
       isQuiescent,
-      lastContactMs: this.needs.now()
+      lastContactMs: this.deps.now()
     })
   }
 
@@ -80,8 +80,8 @@ export class Peers {
 
   /** Returns whether the member has responded recently. The core's `recentActive` is not enough, because each quorum check resets it. */
   isActive(id: MemberId): boolean {
-    if (this.needs.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
-    const { now, timing } = this.needs
+    if (this.deps.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
+    const { now, timing } = this.deps
     const lastContactMs = this.#reports.get(id)?.lastContactMs
     return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
   }
@@ -93,7 +93,7 @@ export class Peers {
 
   /** Returns the index up to which no active member needs entries from this node, capped at `indexMax`. */
   storedByActive(indexMax: Index): Index {
-    const { isLeader, core, membership } = this.needs.replica
+    const { isLeader, core, membership } = this.deps.replica
     if (!isLeader) return indexMax
     let stored = indexMax
     for (const [id, { match }] of core.raft.tracker.progress) {
@@ -103,7 +103,7 @@ export class Peers {
   }
 
   membershipChanged(): void {
-    const { members } = this.needs.replica.membership
+    const { members } = this.deps.replica.membership
     for (const { id } of members) this.#learned.delete(id)
     for (const id of this.#reports.keys()) {
       if (!members.some(member => member.id === id)) this.#reports.delete(id)

@@ -5,15 +5,15 @@ import type { Peers } from '../members/peers.js'
 import type { Limits } from '../options.js'
 import type { Quiescence } from '../scheduling/quiescence.js'
 import { decodeStateDigest, hasQuiesceFlag, readReport } from './extensions.js'
-import type { Notices } from './notices.js'
+import type { MembershipNotices } from './notices.js'
 import type { Sender } from './sender.js'
 
-export interface InboxNeeds {
+export interface InboxDeps {
   readonly replica: Pick<
     Replica,
     'core' | 'membership' | 'stateDigest' | 'extendHistory' | 'failure' | 'wake'
   >
-  readonly notices: Pick<Notices, 'intercept' | 'handleRemoval'>
+  readonly notices: Pick<MembershipNotices, 'intercept' | 'handleRemoval'>
   readonly forkGuard: Pick<ForkGuard, 'intercept'>
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'noteReport'>
@@ -30,7 +30,7 @@ export class Inbox {
   #messages: Message[] = []
   #responses: Message[] = []
 
-  constructor(private readonly needs: InboxNeeds) {}
+  constructor(private readonly deps: InboxDeps) {}
 
   get hasResponses(): boolean {
     return this.#responses.length > 0
@@ -38,7 +38,7 @@ export class Inbox {
 
   /** Queues a message from a peer. Returns false if it was dropped because the inbox is full or the group has stopped. */
   receive(message: Message): boolean {
-    const { replica, notices, limits } = this.needs
+    const { replica, notices, limits } = this.deps
     if (replica.failure !== undefined) return notices.handleRemoval(message)
     if (this.#messages.length >= limits.inboxMessagesMax) return false
     this.#messages.push(message)
@@ -48,7 +48,7 @@ export class Inbox {
 
   /** Queues self-addressed responses for the core, and sends the others to peers. */
   deliver(responses: readonly Message[]): void {
-    const { replica, sender } = this.needs
+    const { replica, sender } = this.deps
     for (const response of responses) {
       if (response.to === replica.membership.self) this.#responses.push(response)
       else sender.send(response)
@@ -66,7 +66,7 @@ export class Inbox {
     while (this.#responses.length > 0) {
       const responses = this.#responses
       this.#responses = []
-      for (const response of responses) this.needs.replica.core.step(response)
+      for (const response of responses) this.deps.replica.core.step(response)
     }
     return true
   }
@@ -74,7 +74,7 @@ export class Inbox {
   /** Passes queued messages to the core, up to `sliceMessagesMax` or the deadline `untilMs`. Returns true if some remain. */
   stepMessages(untilMs: number): boolean {
     if (this.#messages.length === 0) return false
-    const { limits, now } = this.needs
+    const { limits, now } = this.deps
     let count = 0
     while (count < this.#messages.length && count < limits.sliceMessagesMax) {
       this.#step(this.#messages[count++]!)
@@ -85,7 +85,7 @@ export class Inbox {
   }
 
   #step(message: Message): void {
-    const { replica, notices, forkGuard, peers, quiescence } = this.needs
+    const { replica, notices, forkGuard, peers, quiescence } = this.deps
     if (notices.intercept(message) || replica.failure !== undefined) return
     replica.extendHistory()
     if (forkGuard.intercept(message)) return

@@ -14,7 +14,7 @@ import {
 } from './extensions.js'
 import type { Sender } from './sender.js'
 
-export interface NoticesNeeds {
+export interface NoticesDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'markRemoved' | 'wake'>
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'learn'>
@@ -25,14 +25,14 @@ export interface NoticesNeeds {
 const REPEAT_MS = 10_000
 
 /** Exchanges notices with members that the log does not reach: those that were removed, have lost their disk, or have no log. */
-export class Notices {
+export class MembershipNotices {
   #nextMs = 0
 
-  constructor(private readonly needs: NoticesNeeds) {}
+  constructor(private readonly deps: NoticesDeps) {}
 
   /** Handles exclusions. Returns true if the message must not reach the core, because it is an exclusion or its sender is excluded. */
   intercept(message: Message): boolean {
-    const { replica, disks } = this.needs
+    const { replica, disks } = this.deps
     const { from } = message
     const disk = readDiskIdentity(message)
     const exclusion = decodeExclusion(message)
@@ -48,7 +48,7 @@ export class Notices {
 
   /** Handles a notice that this member was removed, even if the group has stopped. Returns false if the message is not such a notice. */
   handleRemoval(message: Message): boolean {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const { core, membership } = replica
     const exclusion = decodeExclusion(message)
     if (exclusion?.kind !== 'removal') return false
@@ -61,18 +61,18 @@ export class Notices {
 
   /** On the leader, notifies the members that the entry at `index` removed. They receive no more entries, and would campaign forever. */
   notifyRemoved(before: Membership, index: Index): void {
-    const { isLeader, membership } = this.needs.replica
+    const { isLeader, membership } = this.deps.replica
     if (!isLeader) return
     for (const { id, node } of before.members) {
       if (id === membership.self || memberById(membership, id) !== undefined) continue
-      this.needs.peers.learn(id, node)
+      this.deps.peers.learn(id, node)
       this.#exclude(id, { kind: 'removal', index })
     }
   }
 
   /** On the leader, sends the membership to members without a log. They do not respond, so the group never waits for them. */
   sendMembers(): void {
-    const { replica, sender } = this.needs
+    const { replica, sender } = this.deps
     if (!replica.isLeader) return
     const { members } = replica.membership
     const epoch = replica.core.raft.confIndex
@@ -87,15 +87,15 @@ export class Notices {
     this.#nextMs = nowMs + REPEAT_MS
     this.sendMembers()
     // Wake the loop so that it sends the notice. If the leader has no Raft peers, nothing else would.
-    this.needs.replica.wake()
+    this.deps.replica.wake()
   }
 
   #exclude(to: MemberId, exclusion: Exclusion): void {
-    this.needs.sender.send(encodeExclusion(this.#envelopeTo(to), exclusion))
+    this.deps.sender.send(encodeExclusion(this.#envelopeTo(to), exclusion))
   }
 
   #envelopeTo(to: MemberId): Envelope {
-    const { core, membership } = this.needs.replica
+    const { core, membership } = this.deps.replica
     return { to, from: membership.self, term: core.raft.term }
   }
 }

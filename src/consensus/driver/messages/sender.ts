@@ -16,7 +16,7 @@ import {
 } from './extensions.js'
 import type { Outbox } from './outbox.js'
 
-export interface SenderNeeds {
+export interface SenderDeps {
   readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'core' | 'history' | 'termAt'>
   readonly machine: Pick<StateMachine, 'featureVersionMax' | 'isLowOnDiskSpace'>
   readonly peers: Pick<Peers, 'nodeOf'>
@@ -30,10 +30,10 @@ export interface SenderNeeds {
 
 /** Adds the driver's extensions (`extensions.ts`) to a group's outgoing messages, and routes them to the recipients' nodes. */
 export class Sender {
-  constructor(private readonly needs: SenderNeeds) {}
+  constructor(private readonly deps: SenderDeps) {}
 
   send(message: Message): void {
-    const { replica, peers, quiescence, disks, stateSender, outbox, metrics } = this.needs
+    const { replica, peers, quiescence, disks, stateSender, outbox, metrics } = this.deps
     if (message.type === MessageType.snapshot) {
       stateSender.send(message)
       return
@@ -49,7 +49,7 @@ export class Sender {
   }
 
   #report(): HeartbeatReport {
-    const { replica, machine, watchdog } = this.needs
+    const { replica, machine, watchdog } = this.deps
     return {
       applied: replica.applied.index,
       featureVersionMax: machine.featureVersionMax ?? 1,

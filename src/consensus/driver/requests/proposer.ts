@@ -9,7 +9,7 @@ import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
 import type { PendingProposals } from './pending-proposals.js'
 
-export interface ProposerNeeds {
+export interface ProposerDeps {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'hasLeader' | 'failure' | 'wake'>
   readonly pending: Pick<
     PendingProposals,
@@ -25,16 +25,16 @@ export interface ProposerNeeds {
 
 /** Decides whether a group's waiting proposals are passed to the core, held back or rejected. */
 export class Proposer {
-  constructor(private readonly needs: ProposerNeeds) {}
+  constructor(private readonly deps: ProposerDeps) {}
 
   /** Number of proposals that the core has not accepted yet. */
   get waiting(): number {
-    return this.needs.pending.waiting.length
+    return this.deps.pending.waiting.length
   }
 
   /** Returns the error with which to reject new proposals, or undefined if they are accepted. */
   refusal(): Error | undefined {
-    const { replica, peers, writer } = this.needs
+    const { replica, peers, writer } = this.deps
     if (replica.failure !== undefined) return replica.failure
     // If there is no leader, the proposal waits, because this node may be elected.
     if (!replica.isLeader && replica.hasLeader) return peers.notLeader()
@@ -44,7 +44,7 @@ export class Proposer {
 
   /** Passes as many waiting proposals to the core as the size limits allow. */
   offer(): void {
-    const { replica, pending, peers, writer } = this.needs
+    const { replica, pending, peers, writer } = this.deps
     const { waiting } = pending
     if (waiting.length === 0) return
     const { raft } = replica.core
@@ -70,14 +70,14 @@ export class Proposer {
 
   /** Schedules another step for when the next batch opens, if some proposals did not fit. Called at the end of each step. */
   awaitNextBatch(waitingBefore: number): void {
-    const { replica, writer, batchWaiters } = this.needs
+    const { replica, writer, batchWaiters } = this.deps
     const remaining = this.waiting
     if (remaining > 0 && writer.fillingBytes > 0) batchWaiters.wait(replica, remaining < waitingBefore)
   }
 
   /** Rejects proposals that have timed out waiting for a result or a leader. A leader that commits by itself never expires them. */
   expire(nowMs: number): void {
-    const { replica, pending, peers, gate, timing } = this.needs
+    const { replica, pending, peers, gate, timing } = this.deps
     if (pending.count === 0) return
     if (!gate.commitsLocally) pending.expire(nowMs - timing.proposalTimeoutMs, () => gate.whyNotCommitted())
     if (!replica.isLeader) pending.expireWaiting(nowMs - timing.waitForLeaderMs, () => peers.notLeader())
@@ -85,7 +85,7 @@ export class Proposer {
 
   /** Returns how many proposals fit within the batch size and uncommitted size limits. If both are unused, the first one always fits. */
   #countThatFits(): number {
-    const { replica, pending, writer, limits } = this.needs
+    const { replica, pending, writer, limits } = this.deps
     const { uncommittedBytes, options } = replica.core.raft
     const isEmpty = uncommittedBytes === 0 && writer.fillingBytes === 0
     const capacityBytes = Math.min(

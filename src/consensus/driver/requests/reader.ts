@@ -6,7 +6,7 @@ import type { Peers } from '../members/peers.js'
 import type { Ticks, Timing } from '../timing.js'
 import type { ReadBarriers } from './read-barriers.js'
 
-export interface ReaderNeeds {
+export interface ReaderDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'hasLeader' | 'wake'>
   readonly reads: ReadBarriers
   readonly peers: Pick<Peers, 'notLeader'>
@@ -17,35 +17,35 @@ export interface ReaderNeeds {
 
 /** Sends ReadIndex requests for a group's waiting reads, and rejects the reads that time out. */
 export class Reader {
-  constructor(private readonly needs: ReaderNeeds) {}
+  constructor(private readonly deps: ReaderDeps) {}
 
   /** Whether this member is a backup that has had no leader for at least `waitForLeaderMs`. */
   get isLeaderlessBackup(): boolean {
-    const { replica, ticks, timing } = this.needs
+    const { replica, ticks, timing } = this.deps
     if (replica.hasLeader || !isBackup(replica.membership)) return false
     return replica.core.raft.electionElapsed * ticks.tickMs >= timing.waitForLeaderMs
   }
 
   /** Resolves once this node has applied everything that was committed before the call. */
   wait(): Promise<void> {
-    const { replica, reads, now } = this.needs
+    const { replica, reads, now } = this.deps
     const waiting = reads.wait(now())
     replica.wake()
     return waiting
   }
 
   sendRequest(): void {
-    const { replica, reads, now } = this.needs
+    const { replica, reads, now } = this.deps
     if (reads.isRequestDue && replica.hasLeader) reads.sendRequest(replica.core, now())
   }
 
   confirm(readState: ReadState): void {
-    this.needs.reads.confirm(readState, this.needs.replica.applied.index)
+    this.deps.reads.confirm(readState, this.deps.replica.applied.index)
   }
 
   /** Rejects reads that have timed out waiting for confirmation or for a leader. */
   expire(nowMs: number): void {
-    const { replica, reads, peers, timing } = this.needs
+    const { replica, reads, peers, timing } = this.deps
     if (reads.count === 0) return
     const { minElectionMs, readTimeoutMs, waitForLeaderMs } = timing
     reads.expire(nowMs - readTimeoutMs)

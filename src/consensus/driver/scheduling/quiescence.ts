@@ -4,7 +4,7 @@ import type { Peers } from '../members/peers.js'
 import { hasQuiesceFlag } from '../messages/extensions.js'
 import type { NodeLiveness } from './node-liveness.js'
 
-export interface QuiescenceNeeds {
+export interface QuiescenceDeps {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'failure'>
   readonly peers: Pick<Peers, 'nodeOf' | 'leaderNode' | 'isActive' | 'reportOf'>
   readonly liveness: Pick<NodeLiveness, 'isLive'>
@@ -22,11 +22,11 @@ export class Quiescence {
   #offeredBy: string | undefined
   #activity = -1
 
-  constructor(private readonly needs: QuiescenceNeeds) {}
+  constructor(private readonly deps: QuiescenceDeps) {}
 
   /** Whether the group is quiescent. A follower also requires traffic from the leader's node, so that it detects a failure in time. */
   get isQuiescent(): boolean {
-    return this.#isAgreed || this.needs.liveness.isLive(this.#offeredBy)
+    return this.#isAgreed || this.deps.liveness.isLive(this.#offeredBy)
   }
 
   /** Whether outgoing heartbeats and heartbeat responses carry the quiesce flag. */
@@ -36,7 +36,7 @@ export class Quiescence {
 
   /** Updates the state from a peer's message. Called after the core has processed the message. */
   observe(message: Message): void {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     if (message.from !== replica.core.raft.leader) return
     if (message.type === MessageType.heartbeat)
       this.#offeredBy = hasQuiesceFlag(message) ? peers.leaderNode : undefined
@@ -46,7 +46,7 @@ export class Quiescence {
 
   /** On the leader, decides whether to quiesce. `mustStayAwake` is called with the followers' node names. Called once a second. */
   update(mustStayAwake: (nodes: readonly (string | undefined)[]) => boolean): void {
-    const { replica, peers } = this.needs
+    const { replica, peers } = this.deps
     if (!replica.isLeader || replica.failure !== undefined) return
     const { id: self, log, reads, tracker, leadTransferee } = replica.core.raft
     const others = tracker.ids.filter(id => id !== self)
@@ -62,12 +62,12 @@ export class Quiescence {
   roleChanged(): void {
     this.#isOffered = false
     this.#isAgreed = false
-    if (this.#offeredBy !== this.needs.peers.leaderNode) this.#offeredBy = undefined
+    if (this.#offeredBy !== this.deps.peers.leaderNode) this.#offeredBy = undefined
   }
 
   /** The leader only slows down while a quorum is in contact. It needs every tick to detect a lost member and step down in time. */
   #haveAgreed(active: readonly MemberId[]): boolean {
-    const { replica, peers, liveness } = this.needs
+    const { replica, peers, liveness } = this.deps
     const { voters } = replica.core.raft.tracker.config
     const hasMajority = 2 * (1 + active.filter(id => voters.has(id)).length) > voters.size
     return (

@@ -18,7 +18,7 @@ export interface SupervisedGroup {
   proposePurgeFloor(): void
 }
 
-export interface SupervisorNeeds {
+export interface SupervisorDeps {
   readonly watchdog: Pick<DiskWatchdog, 'check'>
   readonly liveness: Pick<NodeLiveness, 'tick'>
   readonly metrics: ConsensusMetrics
@@ -41,19 +41,19 @@ export class Supervisor {
 
   constructor(
     private readonly groups: ReadonlyMap<number, SupervisedGroup>,
-    private readonly needs: SupervisorNeeds
+    private readonly deps: SupervisorDeps
   ) {
-    const { maxElectionMs, heartbeatMs } = needs.timing
+    const { maxElectionMs, heartbeatMs } = deps.timing
     this.#quiescentTickDivisor = Math.max(
       1,
       Math.floor((QUIESCENT_HEARTBEAT_FRACTION * maxElectionMs) / heartbeatMs)
     )
-    this.#balancer = new LeaderBalancer(needs.timing.balanceMs, needs.limits.applyLagMax)
+    this.#balancer = new LeaderBalancer(deps.timing.balanceMs, deps.limits.applyLagMax)
   }
 
   tick(nowMs: number): void {
     const { groups } = this
-    const { watchdog, timing } = this.needs
+    const { watchdog, timing } = this.deps
     this.#tickGroups(nowMs)
     if (watchdog.check(nowMs))
       for (const { components } of groups.values()) components.leadership.transferIfQuorumRemains()
@@ -69,7 +69,7 @@ export class Supervisor {
   }
 
   #tickGroups(nowMs: number): void {
-    const { liveness, metrics } = this.needs
+    const { liveness, metrics } = this.deps
     liveness.tick()
     const phase = ++this.#ticks % this.#quiescentTickDivisor
     metrics.quiescentGroups = 0
@@ -86,7 +86,7 @@ export class Supervisor {
     const mustStayAwake = (followers: readonly (string | undefined)[]) => {
       // Groups without followers share one count.
       const nodes = followers.length > 0 ? followers : [undefined]
-      if (nodes.every(node => (awake.get(node) ?? 0) >= this.needs.limits.awakeGroupsMin)) return false
+      if (nodes.every(node => (awake.get(node) ?? 0) >= this.deps.limits.awakeGroupsMin)) return false
       for (const node of nodes) awake.set(node, (awake.get(node) ?? 0) + 1)
       return true
     }

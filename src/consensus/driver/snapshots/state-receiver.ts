@@ -10,7 +10,7 @@ import type { ForkGuard } from '../history/fork-guard.js'
 import type { Appender } from '../log/appender.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-export interface StateReceiverNeeds {
+export interface StateReceiverDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'failure' | 'withCore' | 'waitUntil'>
   readonly machine: Pick<StateMachine, 'transfer' | 'featureVersionMax'>
   readonly forkGuard: Pick<ForkGuard, 'contradictsState' | 'stop'>
@@ -31,11 +31,11 @@ const STORED_WITHIN_MS = 60_000
  * installation.
  */
 export class StateReceiver {
-  constructor(private readonly needs: StateReceiverNeeds) {}
+  constructor(private readonly deps: StateReceiverDeps) {}
 
   /** Receives and installs the state that a peer offers on this stream. */
   async receive(header: TransferHeader, stream: PeerStream): Promise<void> {
-    const { transfers, machine, metrics } = this.needs
+    const { transfers, machine, metrics } = this.deps
     const result = await transfers.receive({
       header,
       stream,
@@ -48,7 +48,7 @@ export class StateReceiver {
   }
 
   async #accept(header: TransferHeader, position: GroupPosition): Promise<StateSink> {
-    const { replica, machine } = this.needs
+    const { replica, machine } = this.deps
     this.#check(header, position)
     const { transfer } = machine
     if (transfer === undefined) throw refusal(`group ${replica.group} does not support state transfer`)
@@ -61,7 +61,7 @@ export class StateReceiver {
     commit: () => Promise<void>,
     position: GroupPosition
   ): Promise<void> {
-    const { forkGuard, stepper, applier, installed } = this.needs
+    const { forkGuard, stepper, applier, installed } = this.deps
     await this.#awaitTermStored(header)
     stepper.hold()
     await applier.hold()
@@ -84,7 +84,7 @@ export class StateReceiver {
    * lost, and refuse to start.
    */
   async #awaitTermStored(header: TransferHeader): Promise<void> {
-    const { replica, appender } = this.needs
+    const { replica, appender } = this.deps
     const isStored = () => replica.core.hardState.term >= header.term && !appender.isWriting
     if (!(await replica.waitUntil(STORED_WITHIN_MS, isStored)))
       throw refusal('the term could not be stored in time')
@@ -92,7 +92,7 @@ export class StateReceiver {
 
   /** Rejects a state that the core would ignore, because the state machine and the core would end up at different positions. */
   #check(header: TransferHeader, position: GroupPosition): void {
-    const { replica, machine, forkGuard } = this.needs
+    const { replica, machine, forkGuard } = this.deps
     const { index, term, membership } = position
     const { raft } = replica.core
     if (replica.failure !== undefined) throw replica.failure
@@ -119,7 +119,7 @@ export class StateReceiver {
   }
 
   #notifyCore(header: TransferHeader, { index, term, membership }: GroupPosition): void {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const { from, to } = header
     const message = new Message(MessageType.snapshot, to, from)
     message.term = header.term

@@ -16,7 +16,7 @@ import { memberById, storesLog } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-export interface StateSenderNeeds {
+export interface StateSenderDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore'>
   readonly machine: Pick<StateMachine, 'transfer'>
   readonly peers: Pick<Peers, 'nodeOf'>
@@ -51,11 +51,11 @@ export class StateSender {
   readonly #failures = new Map<MemberId, FailureStreak>()
   readonly #notBeforeMs = new Map<MemberId, number>()
   #received: GroupPosition | undefined
-  readonly #signalReady = () => this.needs.replica.withCore(core => core.snapshotReady())
+  readonly #signalReady = () => this.deps.replica.withCore(core => core.snapshotReady())
 
   constructor(
     position: GroupPosition,
-    private readonly needs: StateSenderNeeds
+    private readonly deps: StateSenderDeps
   ) {
     this.#newest = position
   }
@@ -74,7 +74,7 @@ export class StateSender {
 
   /** Compacts the log up to a durable checkpoint, except for the entries that a peer will need after a transfer in progress. */
   checkpointed(position: GroupPosition): void {
-    const { replica, log, transfers } = this.needs
+    const { replica, log, transfers } = this.deps
     if (position.index > this.#newest.index) this.#newest = position
     const pinned = Math.min(
       transfers.pinnedIndex(replica.group) ?? position.index,
@@ -87,7 +87,7 @@ export class StateSender {
 
   /** Makes newly added members receive a state first, even if the log has all entries (`force-snapshot-on-join`). */
   requireForNewMembers(before: Membership): void {
-    const { replica, machine, transport, stateOnJoin } = this.needs
+    const { replica, machine, transport, stateOnJoin } = this.deps
     const canTransfer = machine.transfer !== undefined && transport !== undefined
     if (!replica.isLeader || !canTransfer || !stateOnJoin) return
     for (const member of replica.membership.members) {
@@ -112,7 +112,7 @@ export class StateSender {
 
   /** Starts the state transfer for a snapshot message from the core, and always reports the result back to the core. */
   send(message: Message): void {
-    const { replica, peers, transfers, transport, metrics } = this.needs
+    const { replica, peers, transfers, transport, metrics } = this.deps
     const { to: peer, from, term } = message
     const offer = this.#offers.get(peer)
     const node = peers.nodeOf(peer)
@@ -138,19 +138,19 @@ export class StateSender {
 
   /** Discards the stored log after the core has replaced it with the received state. */
   logReplaced({ index, term }: SnapshotMeta): void {
-    const { replica, log } = this.needs
+    const { replica, log } = this.deps
     if (this.#received?.index === index) this.#newest = this.#received
     log.dropPrefix(replica.group, { index, term })
   }
 
   /** Releases the offered states that the core has not sent in time. */
   expireOffers(nowMs: number): void {
-    if (this.#failures.size > 0 && !this.needs.replica.isLeader) this.#failures.clear()
+    if (this.#failures.size > 0 && !this.deps.replica.isLeader) this.#failures.clear()
     for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
       if (nowMs < untilMs) continue
       this.#offers.delete(peer)
       source.release()
-      this.needs.transfers.slots(isSmall).release()
+      this.deps.transfers.slots(isSmall).release()
     }
   }
 
@@ -159,7 +159,7 @@ export class StateSender {
   }
 
   async #open(peer: MemberId): Promise<void> {
-    const { replica, machine, transfers, now } = this.needs
+    const { replica, machine, transfers, now } = this.deps
     const { transfer } = machine
     const nowMs = now()
     if (transfer === undefined || this.#opening.has(peer) || this.#sending.has(peer)) return
@@ -192,7 +192,7 @@ export class StateSender {
    * state must cover the entry that added the peer.
    */
   #atLeastFor(peer: MemberId): Index {
-    const { replica } = this.needs
+    const { replica } = this.deps
     const { membership, index } = this.#newest
     const includesPeer = membership !== undefined && isMember(membership.conf, peer)
     return includesPeer ? index : replica.core.raft.confIndex
@@ -205,7 +205,7 @@ export class StateSender {
   }
 
   #sent(peer: MemberId, result: TransferResult, slots: TransferSlots): void {
-    const { replica, clock, metrics, now } = this.needs
+    const { replica, clock, metrics, now } = this.deps
     const isInstalled = result.ok
     this.#count(peer, result)
     this.#sending.delete(peer)

@@ -1,6 +1,6 @@
 import type { GroupPosition } from '../../../consensus/index.js'
 import type { SegmentSummary } from '../../../storage/index.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import type { PortableCheckpoint } from '../state-schema.js'
 import { encodeItem } from '../transfer/chunks.js'
 import { relativeKey } from '../transfer/key-space-scan.js'
@@ -49,7 +49,7 @@ export class PinnedState {
    * node can have contexts.
    */
   constructor(
-    { store, schema }: Pick<CorePorts, 'store' | 'schema'>,
+    { store, schema }: Pick<CoreDeps, 'store' | 'schema'>,
     readonly contexts: readonly PinnedContext[],
     private readonly onClose: () => void
   ) {

@@ -7,7 +7,7 @@ import {
   StorageFullError,
   StorageIoError
 } from '../../../storage/index.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import type { KeyChange } from '../state/keys.js'
 
 /** The position of a group that has applied nothing. */
@@ -51,7 +51,7 @@ interface Replacement {
 const REMOVAL_PAYLOAD = { isBeingRemoved: true }
 
 export interface CheckpointerOptions
-  extends Pick<CorePorts, 'store' | 'sequencer' | 'clock' | 'log' | 'onFatal'> {
+  extends Pick<CoreDeps, 'store' | 'sequencer' | 'clock' | 'log' | 'onFatal'> {
   readonly chain: CheckpointChain
   readonly intervalMs: number
   /** Log growth, in bytes, that triggers an early checkpoint. This bounds the recovery time after a crash. */

@@ -15,7 +15,7 @@ import {
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { firstKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
@@ -24,7 +24,7 @@ import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from '
 
 export interface ClosedReplicaFilesOptions
   extends ReplicaDirectory,
-    Pick<CorePorts, 'store' | 'log' | 'schema'> {
+    Pick<CoreDeps, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
   /** The segment that must be read to open the replica: the active segment, or a sealed one whose index is missing. */

@@ -10,7 +10,7 @@ import {
 } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
-import type { ContextDefinition, ContextName, CoreOptions, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, ContextName, CoreDeps, CoreOptions } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedReplicaFiles, type ClosedReplicaFilesOptions } from './closed-replica-files.js'
@@ -29,7 +29,7 @@ import {
 } from './unverified-repair.js'
 
 export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
-  readonly ports: CorePorts
+  readonly deps: CoreDeps
   readonly checkpointer: Checkpointer
   readonly spare: Pick<SpareSegments, 'sources'>
   /** Returns the files of all running replicas. */
@@ -63,16 +63,16 @@ export class IntegrityManager {
   readonly #stubChecks = new Map<string, Promise<void>>()
 
   constructor(private readonly options: IntegrityManagerOptions) {
-    const { ports, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
+    const { deps, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
     this.scrubber = new Scrubber({
-      ...ports,
+      ...deps,
       intervalMs: scrub?.intervalMs ?? defaultNumber('myelin.scrub.interval'),
       bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
       stores: () => options.open().map(({ store }) => store)
     })
-    this.#repairDirectories = new RepairDirectories(ports.store)
+    this.#repairDirectories = new RepairDirectories(deps.store)
     this.repairer = new Repairer({
-      ...ports,
+      ...deps,
       corruptReplicas: () => this.#corruptReplicas(),
       findSources: ({ definition }) => this.repairSources(definition),
       waitMs: repairWaitMs,
@@ -109,7 +109,7 @@ export class IntegrityManager {
   /** Returns all sources that a repair of the context can use, in order of preference: `directories`, spare files, then other members. */
   async repairSources(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
     const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
-      this.options.ports.log.warn(
+      this.options.deps.log.warn(
         { context: context.name, error },
         'failed to list spare event files for a repair'
       )
@@ -119,8 +119,8 @@ export class IntegrityManager {
   }
 
   async hasEventFiles(directories: readonly string[]): Promise<boolean> {
-    const { ports, suffix } = this.options
-    const names = (await Promise.all(directories.map(directory => ports.fs.list(directory)))).flat()
+    const { deps, suffix } = this.options
+    const names = (await Promise.all(directories.map(directory => deps.fs.list(directory)))).flat()
     return names.some(name => parseEventFileName(name, suffix) !== undefined)
   }
 
@@ -138,14 +138,14 @@ export class IntegrityManager {
     options: Pick<ClosedReplicaFilesOptions, 'expected' | 'reopen'> & { readonly location: ReplicaDirectory }
   ): Promise<boolean> {
     const { group } = definition
-    const { ports, checkpointer } = this.options
+    const { deps, checkpointer } = this.options
     const reopen = async () => {
       await options.reopen()
       // Reopening may have found another corrupt file and replaced this entry.
       if (this.#closed.get(group) === closed) this.#closed.delete(group)
     }
     const closed: ClosedReplicaFiles | undefined = await ClosedReplicaFiles.inspect({
-      ...ports,
+      ...deps,
       ...options.location,
       definition,
       checkpointer,
@@ -191,7 +191,7 @@ export class IntegrityManager {
 
   /** Updates a stub if the members that hold its file have accepted the loss of events in it. Never rejects. */
   checkStub(context: ContextName, segment: number): Promise<void> {
-    const { log } = this.options.ports
+    const { log } = this.options.deps
     const state = this.#findState(context)
     if (state === undefined) return Promise.resolve()
     const fields = { context: context.name, segment }
@@ -274,7 +274,7 @@ export class IntegrityManager {
         throw error
       }
       if (lost.length > 0)
-        this.options.ports.log.warn(
+        this.options.deps.log.warn(
           { context: context.name, tokens: formatRanges(lost) },
           'an operator accepted the loss of events; they have been replaced with placeholders'
         )
@@ -307,9 +307,9 @@ export class IntegrityManager {
   }
 
   #directorySources(directories: readonly string[]): RecordSource[] {
-    const { ports, suffix } = this.options
+    const { deps, suffix } = this.options
     return directories.map(directory =>
-      Object.assign(LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX]), {
+      Object.assign(LocalRecordSource.inDirectory(deps.fs, directory, [suffix, BACKUP_SUFFIX]), {
         origin: 'named' as const
       })
     )
@@ -346,7 +346,7 @@ export class IntegrityManager {
     await this.#repairDirectories
       .forget(replica.definition.contextId, [segment, nextToken])
       .catch((error: unknown) =>
-        this.options.ports.log.debug({ error }, 'failed to forget a repair directory')
+        this.options.deps.log.debug({ error }, 'failed to forget a repair directory')
       )
   }
 

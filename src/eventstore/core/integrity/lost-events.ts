@@ -10,14 +10,14 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { scanFrames } from '../append/transaction-scan.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import { decodeRun } from '../index/extent-index.js'
 import { BUCKET_BYTES, bucketRange, contextBucket, decodeOrdered, KeyKind } from '../state/keys.js'
-import { type LostIdentity, placeholderFrames } from './placeholders.js'
+import { type LostEventIdentity, placeholderFrames } from './placeholders.js'
 import type { LossScope } from './repairable-files.js'
 import { subtractRanges } from './token-ranges.js'
 
-export interface LossOptions extends Pick<CorePorts, 'fs' | 'store'> {
+export interface LossOptions extends Pick<CoreDeps, 'fs' | 'store'> {
   readonly keySpace: number
   readonly dcb?: boolean | undefined
   readonly scope: LossScope
@@ -28,11 +28,11 @@ const LAST_PLACEHOLDER_BYTES = 128
 
 interface Loss {
   readonly frames: LostFrames
-  readonly identities: LostIdentity[]
+  readonly identities: LostEventIdentity[]
 }
 
 /** An event that is missing from its aggregate's sequence. It was located between the file positions `after` and `before`. */
-interface Gap extends LostIdentity {
+interface Gap extends LostEventIdentity {
   readonly after: number
   readonly before: number
 }

@@ -9,7 +9,7 @@ import { ServerError, withInt64, wrapMessage } from '../../../wire/index.js'
 import { encodeUntagged } from '../append/stored-event.js'
 
 /** The aggregate and sequence number of a lost event. */
-export interface LostIdentity {
+export interface LostEventIdentity {
   readonly aggregateId: string
   readonly sequenceNumber: number
   /** The file position at which the index expects the event's frame. Absent if the event is not indexed. */
@@ -37,14 +37,14 @@ const PADDING_BYTES_MIN = 6
  */
 export function placeholderFrames(
   lost: LostFrames,
-  identities: readonly LostIdentity[],
+  identities: readonly LostEventIdentity[],
   isDcb: boolean
 ): Buffer {
   const events: Buffer[] = []
-  const encode = (identity?: LostIdentity) =>
+  const encode = (identity?: LostEventIdentity) =>
     encodings(lost, lost.firstToken + events.length, identity, isDcb)
   const fixed = identities.filter(({ position }) => position !== undefined)
-  const free: (LostIdentity | undefined)[] = identities.filter(({ position }) => position === undefined)
+  const free: (LostEventIdentity | undefined)[] = identities.filter(({ position }) => position === undefined)
   free.length = lost.count - fixed.length
   // Reversed so that `pop` can be used instead of `shift`, because a whole file may have millions of events.
   free.reverse()
@@ -97,7 +97,7 @@ function placeholderId(token: number): Buffer {
 function encodings(
   { storedAtMs }: LostFrames,
   token: number,
-  identity: LostIdentity | undefined,
+  identity: LostEventIdentity | undefined,
   isDcb: boolean
 ) {
   const id = placeholderId(token)

@@ -1,11 +1,11 @@
 import { DelayedTask, Mutex, reasonOf } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import type { RepairableFiles, RepairSources } from './repairable-files.js'
 import { formatRanges } from './token-ranges.js'
 import { repairSegment } from './unverified-repair.js'
 
-export interface RepairerOptions extends Pick<CorePorts, 'clock' | 'log'> {
+export interface RepairerOptions extends Pick<CoreDeps, 'clock' | 'log'> {
   /** Returns the replicas that currently have corrupt files. */
   readonly corruptReplicas: () => readonly RepairableFiles[]
   readonly findSources: (replica: RepairableFiles) => Promise<RepairSources>

@@ -1,10 +1,10 @@
 import { DelayedTask, Mutex, reasonOf, Throttle } from '../../../kernel/index.js'
 import { type KeyRange, StorageFullError } from '../../../storage/index.js'
 import type { ContextStore } from '../context-store.js'
-import type { CorePorts, ScrubOptions } from '../event-store-options.js'
+import type { CoreDeps, ScrubOptions } from '../event-store-options.js'
 import { KeyKind, writeKey } from '../state/keys.js'
 
-export interface ScrubberOptions extends ScrubOptions, Pick<CorePorts, 'store' | 'clock' | 'log'> {
+export interface ScrubberOptions extends ScrubOptions, Pick<CoreDeps, 'store' | 'clock' | 'log'> {
   readonly stores: () => readonly ContextStore[]
 }
 

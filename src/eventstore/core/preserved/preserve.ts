@@ -2,7 +2,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { LOG_START } from '../checkpoint/checkpointer.js'
-import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import { bucketRange, firstKeySpace } from '../state/keys.js'
@@ -22,7 +22,7 @@ const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken:
  */
 export async function writePreservedStore(
   { name, group, contextId, dcb = false }: ContextDefinition,
-  location: ReplicaDirectory & CorePorts & { readonly checkpointer: Checkpointer },
+  location: ReplicaDirectory & CoreDeps & { readonly checkpointer: Checkpointer },
   target = location.directory
 ): Promise<void> {
   const { fs, checkpointer, sequencer, store, log, schema } = location

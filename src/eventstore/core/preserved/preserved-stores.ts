@@ -5,7 +5,7 @@ import { importKeys } from '../backup/state-import.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
-import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { labelReplica, removeLabel } from '../removal/replica-label.js'
@@ -13,7 +13,7 @@ import { firstKeySpace } from '../state/keys.js'
 import { type PreservedManifest, PreservedState } from './preserved-state.js'
 import { ReturnedSegments } from './returned-segments.js'
 
-export interface PreservedStoresOptions extends CorePorts {
+export interface PreservedStoresOptions extends CoreDeps {
   readonly directories: ContextDirectories
   readonly checkpointer: Checkpointer
   readonly suffix: string

@@ -3,8 +3,8 @@ import {
   parseSegmentFileName,
   removeSegments,
   type SegmentSummary,
-  SegmentViews,
-  type TokenRange
+  type TokenRange,
+  VirtualSegments
 } from '../../../storage/index.js'
 import { quarantineFiles, quarantineForReplica, type ReplicaDirectory } from '../removal/quarantine.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
@@ -62,7 +62,10 @@ export class ReturnedSegments {
     const { directory, segments = [] } = (await this.find()) ?? {}
     const holding = segments.filter(({ segment, nextToken }) => segment < to && from < nextToken)
     if (holding.length === 0 || holding.some(({ version = 0 }) => version < versionMin)) return undefined
-    return SegmentViews.inDirectory(this.location.fs, directory!, [this.location.suffix]).describe(from, to)
+    return VirtualSegments.inDirectory(this.location.fs, directory!, [this.location.suffix]).describe(
+      from,
+      to
+    )
   }
 
   /** Quarantines the files that no transfer has reused. They are not deleted, because the leader may have only stubs for them. */

@@ -1,4 +1,4 @@
-import type { StoreCore } from '../feature.js'
+import type { ApiServices } from '../feature.js'
 
 const POLL_MS = 1000
 
@@ -7,7 +7,7 @@ const POLL_MS = 1000
  * the leader. A node without a leader serves what it has. Never rejects.
  */
 export async function awaitStreamStart(
-  store: Pick<StoreCore, 'options' | 'caughtUp'>,
+  store: Pick<ApiServices, 'options' | 'caughtUp'>,
   isOpen: () => boolean
 ): Promise<void> {
   const { clock, sequencer, group } = store.options

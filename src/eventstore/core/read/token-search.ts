@@ -5,7 +5,7 @@ const EVENTS_PER_STEP = 1024
 const BYTES_PER_STEP = 1024 * 1024
 
 /**
- * Implements `StateCore.tokenAt`. The index holds the timestamps that the events were appended with, so the scan starts no later than
+ * Implements `StateServices.tokenAt`. The index holds the timestamps that the events were appended with, so the scan starts no later than
  * `firstPostdated`, the first token whose timestamp may have been raised since then.
  */
 export async function searchToken(

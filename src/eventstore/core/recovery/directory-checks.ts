@@ -3,12 +3,12 @@ import { REPLACE_ADVICE, StorageCorruptionError } from '../../../storage/index.j
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { LOG_START } from '../checkpoint/checkpointer.js'
 import { type ContextDirectories, directoryGeneration } from '../context-directories.js'
-import type { ContextDefinition, CoreOptions, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreDeps, CoreOptions } from '../event-store-options.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import { LABEL_FILE } from '../removal/replica-label.js'
 import { unknownEventsError } from './event-recovery.js'
 
-export interface UnknownDirectoryOptions extends CorePorts, Pick<CoreOptions, 'takeOverUnknown'> {
+export interface UnknownDirectoryOptions extends CoreDeps, Pick<CoreOptions, 'takeOverUnknown'> {
   readonly directories: ContextDirectories
   readonly checkpointer: Checkpointer
 }

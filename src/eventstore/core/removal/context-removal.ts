@@ -1,6 +1,6 @@
 import { StorageCorruptionError, StorageFullError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { writePreservedStore } from '../preserved/preserve.js'
 import { replayOnlySequencer } from '../recovery/replay-only.js'
 import type { RunningContext } from '../running-context.js'
@@ -11,8 +11,8 @@ import { readLabel } from './replica-label.js'
 import type { ResidueEraser } from './residue-eraser.js'
 
 /** The event store services that `ContextRemoval` depends on. */
-export interface ContextRemovalNeeds {
-  readonly ports: CorePorts
+export interface ContextRemovalDeps {
+  readonly deps: CoreDeps
   readonly checkpointer: Checkpointer
   readonly files: ReplicaFiles
   readonly erasure: ResidueEraser
@@ -21,13 +21,13 @@ export interface ContextRemovalNeeds {
   running(definition: ContextDefinition): RunningContext | undefined
   hasState(group: number): boolean
   /** Opens a context with the given ports, without serving it to clients. */
-  openContext(definition: ContextDefinition, ports: CorePorts): Promise<RunningContext>
+  openContext(definition: ContextDefinition, deps: CoreDeps): Promise<RunningContext>
   closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void>
 }
 
 /** Removes a context's replica from this node. The methods differ in what happens to its data (ADR 25). */
 export class ContextRemoval {
-  constructor(private readonly needs: ContextRemovalNeeds) {}
+  constructor(private readonly deps: ContextRemovalDeps) {}
 
   /**
    * Deletes a context at an operator's request: destroys its files, log and keys, and then erases their residue in the background. Event
@@ -36,16 +36,16 @@ export class ContextRemoval {
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
-    await this.#remove(definition, () => this.needs.files.erase(definition, isCertain))
+    await this.#remove(definition, () => this.deps.files.erase(definition, isCertain))
   }
 
   /** Removes a context, and leaves all of its data in its directory as a preserved store. */
   async preserveContext(definition: ContextDefinition): Promise<void> {
     await this.#halt(definition)
-    await this.needs.files.requireMounted(definition)
-    if (this.needs.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
-    const { checkpointer, ports, files } = this.needs
-    await writePreservedStore(definition, { ...ports, ...(await files.locate(definition)), checkpointer })
+    await this.deps.files.requireMounted(definition)
+    if (this.deps.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
+    const { checkpointer, deps, files } = this.deps
+    await writePreservedStore(definition, { ...deps, ...(await files.locate(definition)), checkpointer })
     await this.#remove(definition, () => files.keepPreserved(definition))
   }
 
@@ -53,18 +53,18 @@ export class ContextRemoval {
   async quarantineContext(definition: ContextDefinition, removal: RemovalDetails): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
     await this.#halt(definition)
-    if (removal.reason === 'superseded') await this.needs.files.requireMounted(definition)
+    if (removal.reason === 'superseded') await this.deps.files.requireMounted(definition)
     await this.#writeOutLog(definition).catch((error: unknown) => {
       // A full disk is tolerable, because the group has every committed entry, unless this replica has been superseded.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
     })
-    const moveFiles = await this.needs.files.prepareQuarantine(definition, { ...removal, isCertain })
+    const moveFiles = await this.deps.files.prepareQuarantine(definition, { ...removal, isCertain })
     await this.#remove(definition, moveFiles)
   }
 
   /** Deletes the log and keys of a context that is not open and whose directory is unknown. */
   async discardState(contextId: number): Promise<void> {
-    await this.needs.erasure.eraseAfter(contextId, `with id ${contextId}`, () =>
+    await this.deps.erasure.eraseAfter(contextId, `with id ${contextId}`, () =>
       this.#removeState({ contextId, group: contextId }, async () => {})
     )
   }
@@ -75,14 +75,14 @@ export class ContextRemoval {
    */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
-    const { ports, unavailable, checkpointer } = this.needs
-    const { recoveredLog } = ports.sequencer
+    const { deps, unavailable, checkpointer } = this.deps
+    const { recoveredLog } = deps.sequencer
     if (recoveredLog === undefined) return
     if (unavailable.is('corrupt', definition) || checkpointer.isBeingRemoved(group)) return
     if (recoveredLog.lastIndex(group) <= (checkpointer.newest(group)?.position.index ?? 0)) return
     try {
       const sequencer = replayOnlySequencer(recoveredLog, upTo)
-      const open = await this.needs.openContext(definition, { ...ports, sequencer })
+      const open = await this.deps.openContext(definition, { ...deps, sequencer })
       await open.state.syncEvents().finally(() => open.close())
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
@@ -91,48 +91,48 @@ export class ContextRemoval {
 
   /** Returns whether the event files in a context's directory definitely belong to it: it is running on them, or their label matches. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
-    if (this.needs.running(definition) !== undefined) return true
+    if (this.deps.running(definition) !== undefined) return true
     const { group, contextId, cluster } = definition
-    const label = await readLabel(await this.needs.files.locate(definition))
+    const label = await readLabel(await this.deps.files.locate(definition))
     const isLabelled = label?.contextId === contextId && label.cluster === cluster
-    return isLabelled && (this.needs.hasState(group) || !this.needs.unavailable.is('corrupt', definition))
+    return isLabelled && (this.deps.hasState(group) || !this.deps.unavailable.is('corrupt', definition))
   }
 
   /** Stops a context permanently. It is checkpointed first, so that its log does not pin journal files if the removal fails. */
   async #halt(definition: ContextDefinition): Promise<void> {
     const { group } = definition
-    const { sequencer } = this.needs.ports
-    const open = this.needs.running(definition)
+    const { sequencer } = this.deps.deps
+    const open = this.deps.running(definition)
     open?.store.closeStreams()
-    if (open !== undefined) await this.needs.checkpointer.advanceTo(group, sequencer.applied(group).index)
-    await this.needs.closeContext(definition, async () => sequencer.halt?.(group))
-    const newest = this.needs.checkpointer.newest(group)
+    if (open !== undefined) await this.deps.checkpointer.advanceTo(group, sequencer.applied(group).index)
+    await this.deps.closeContext(definition, async () => sequencer.halt?.(group))
+    const newest = this.deps.checkpointer.newest(group)
     if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
-    const { sequencer } = this.needs.ports
+    const { sequencer } = this.deps.deps
     // Erase the residue even if the context still exists elsewhere. It may be deleted later, while this node is not in the cluster and
     // cannot be notified.
-    await this.needs.erasure.eraseAfter(definition.contextId, definition.name, async () => {
-      this.needs.running(definition)?.store.closeStreams()
-      await this.needs.closeContext(definition, async () => sequencer.halt?.(definition.group))
-      await this.needs.files.returnUnused(definition)
+    await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
+      this.deps.running(definition)?.store.closeStreams()
+      await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))
+      await this.deps.files.returnUnused(definition)
       await this.#removeState(definition, disposeOfFiles)
     })
-    this.needs.unavailable.clear(definition)
+    this.deps.unavailable.clear(definition)
   }
 
   async #removeState(
     { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
     disposeOfFiles: () => Promise<void>
   ): Promise<void> {
-    const { sequencer } = this.needs.ports
+    const { sequencer } = this.deps.deps
     // Without this marker, a restart after a crash would find a state whose log is missing.
-    if (this.needs.hasState(group)) await this.needs.checkpointer.beginRemoval(group)
+    if (this.deps.hasState(group)) await this.deps.checkpointer.beginRemoval(group)
     sequencer.remove(group)
     await disposeOfFiles()
-    await this.needs.purger.purgeContext(contextId)
-    this.needs.checkpointer.remove(group)
+    await this.deps.purger.purgeContext(contextId)
+    this.deps.checkpointer.remove(group)
   }
 }

@@ -1,7 +1,12 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
-import { type Evidence, openIfExists, parseSegmentFileName, removeSegments } from '../../../storage/index.js'
-import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import {
+  type Justification,
+  openIfExists,
+  parseSegmentFileName,
+  removeSegments
+} from '../../../storage/index.js'
+import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
@@ -30,7 +35,7 @@ export type QuarantineReason =
   | 'unclaimed'
 
 /** Records why files are in quarantine, and which replica they belonged to. Stored as JSON. */
-export interface QuarantineNote {
+export interface QuarantineMetadata {
   readonly reason: QuarantineReason
   readonly context: string
   /** The cluster id. Like `contextId` and `member`, it is absent if the owner of the files is uncertain. */
@@ -42,7 +47,7 @@ export interface QuarantineNote {
 }
 
 /** A quarantined directory together with its note. */
-export interface QuarantineEntry extends QuarantineNote {
+export interface QuarantineEntry extends QuarantineMetadata {
   /** Name of the entry's directory. */
   readonly id: string
   readonly directory: string
@@ -52,7 +57,7 @@ export interface QuarantineEntry extends QuarantineNote {
   readonly isComplete: boolean
 }
 
-export interface QuarantineOptions extends Pick<CorePorts, 'fs' | 'clock' | 'log'> {
+export interface QuarantineOptions extends Pick<CoreDeps, 'fs' | 'clock' | 'log'> {
   /** Root directory of the event storage. */
   readonly directory: string
   readonly suffix: string
@@ -107,7 +112,7 @@ export class Quarantine {
    * Returns the directory of an unfinished entry for these files: the one that an interrupted attempt left behind, or a new one. The
    * entry's id starts with `stem`.
    */
-  async begin(stem: string, note: QuarantineNote, files: readonly string[]): Promise<string> {
+  async begin(stem: string, note: QuarantineMetadata, files: readonly string[]): Promise<string> {
     const { fs, clock } = this.options
     for (let attempt = 1; ; attempt++) {
       const directory = join(this.#root, attempt === 1 ? stem : `${stem}.${attempt}`)
@@ -115,7 +120,7 @@ export class Quarantine {
       if (names.size > 0 && !names.has(UNFINISHED_NOTE)) continue
       if (files.some(file => names.has(basename(file)))) continue
       const path = join(directory, UNFINISHED_NOTE)
-      const begun = (await readJsonFile(fs, path)) as QuarantineNote | undefined
+      const begun = (await readJsonFile(fs, path)) as QuarantineMetadata | undefined
       if (begun !== undefined && begun.cluster !== note.cluster) continue
       if (begun === undefined) {
         await fs.createDirectory(directory)
@@ -129,7 +134,7 @@ export class Quarantine {
   }
 
   /** Durably moves event files, all from the same directory, into an entry. Safe to retry after a crash. */
-  async admit(stem: string, note: QuarantineNote, files: readonly string[]): Promise<void> {
+  async admit(stem: string, note: QuarantineMetadata, files: readonly string[]): Promise<void> {
     const { fs, log } = this.options
     if (files.length === 0 && !(await this.#hasUnfinishedEntry(stem))) return
     const directory = await this.begin(stem, note, files)
@@ -172,7 +177,7 @@ export class Quarantine {
   }
 
   /** Permanently deletes an entry. The note is deleted last, so that an interrupted purge can be retried with the same evidence. */
-  async purge({ directory }: QuarantineEntry, evidence: Evidence): Promise<void> {
+  async purge({ directory }: QuarantineEntry, evidence: Justification): Promise<void> {
     const { fs, suffix } = this.options
     assert(
       dirname(directory) === this.#root || basename(directory).startsWith(SIBLING_PREFIX),

@@ -13,7 +13,7 @@ import {
 import { hasClassicEvents } from '../append/transaction-scan.js'
 import { LOG_START } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import { findPlaceholderTokens } from '../integrity/placeholders.js'
 import { joinRanges } from '../integrity/token-ranges.js'
 import { BACKUP_CONTEXT_ID, PreservedState } from '../preserved/preserved-state.js'
@@ -35,7 +35,7 @@ export interface QuarantinedEvents {
   readonly corruptFile?: string
 }
 
-export interface QuarantineReaderOptions extends Pick<CorePorts, 'fs'> {
+export interface QuarantineReaderOptions extends Pick<CoreDeps, 'fs'> {
   readonly suffix: string
   readonly quarantine: Quarantine
   readonly directories: ContextDirectories

@@ -10,7 +10,7 @@ import {
 } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
-import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { writePreservedStore } from '../preserved/preserve.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import type { PreservedStores } from '../preserved/preserved-stores.js'
@@ -18,15 +18,15 @@ import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
-import { LabelQueue } from './label-queue.js'
-import type { Quarantine, QuarantineNote, ReplicaDirectory } from './quarantine.js'
+import { LabelCheckQueue } from './label-check-queue.js'
+import type { Quarantine, QuarantineMetadata, ReplicaDirectory } from './quarantine.js'
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
 import { RESTORED_DIRECTORY } from './spare-segments.js'
 
 /** The details of a removal that are recorded in the quarantine note. */
-export type RemovalDetails = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
+export type RemovalDetails = Pick<QuarantineMetadata, 'reason' | 'member' | 'peers'>
 
-export interface ReplicaFilesOptions extends CorePorts {
+export interface ReplicaFilesOptions extends CoreDeps {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly checkpointer: Checkpointer
@@ -39,7 +39,7 @@ export interface ReplicaFilesOptions extends CorePorts {
  * crash.
  */
 export class ReplicaFiles {
-  readonly labelQueue = new LabelQueue()
+  readonly labelQueue = new LabelCheckQueue()
 
   constructor(private readonly options: ReplicaFilesOptions) {}
 

@@ -1,7 +1,7 @@
 import { DelayedTask, reasonOf } from '../../../kernel/index.js'
 import { StorageFullError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import {
   bucketRange,
   contextBucket,
@@ -13,7 +13,7 @@ import {
 } from '../state/keys.js'
 
 export interface ResidueEraserOptions
-  extends Pick<CorePorts, 'store' | 'schema' | 'sequencer' | 'clock' | 'log'> {
+  extends Pick<CoreDeps, 'store' | 'schema' | 'sequencer' | 'clock' | 'log'> {
   readonly checkpointer: Checkpointer
   /**
    * Returns whether a backup or a transfer is reading the state store. Their iterators prevent deleted values from being compacted away.

@@ -3,10 +3,10 @@ import {
   LocalRecordSource,
   type RecordSource,
   type SegmentSummary,
-  SegmentViews
+  VirtualSegments
 } from '../../../storage/index.js'
 import { BACKUP_SUFFIX, type ContextDirectories, parseEventFileName } from '../context-directories.js'
-import type { CorePorts } from '../event-store-options.js'
+import type { CoreDeps } from '../event-store-options.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import type { Quarantine } from './quarantine.js'
 
@@ -16,7 +16,7 @@ export const RESTORED_DIRECTORY = 'restored'
 /** How long a source is reused for reads from other nodes. A source lists its files only once, and caches where it found records. */
 const SOURCE_REUSE_MS = 10_000
 
-export interface SpareSegmentsOptions extends Pick<CorePorts, 'fs' | 'clock'> {
+export interface SpareSegmentsOptions extends Pick<CoreDeps, 'fs' | 'clock'> {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly quarantine: Quarantine
@@ -41,7 +41,7 @@ export class SpareSegments {
   /** `bytes` counts the bytes read from spare files for repairs and offloaded reads, on behalf of any node. */
   readonly stats = { bytes: 0 }
   /** For each context, the directory that served the last read. It is tried first, because its views have already verified that segment. */
-  readonly #recent = new Map<string, { readonly directory: string; readonly views: SegmentViews }>()
+  readonly #recent = new Map<string, { readonly directory: string; readonly views: VirtualSegments }>()
   /** The result of `sources` that `sourceAt` has cached. */
   #listed:
     | { readonly context: string; readonly atMs: number; readonly sources: Promise<RecordSource[]> }
@@ -64,7 +64,7 @@ export class SpareSegments {
     const recent = this.#recent.get(context)
     const candidates = directories.map(directory => ({
       directory,
-      views: SegmentViews.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX])
+      views: VirtualSegments.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX])
     }))
     if (recent !== undefined && directories.includes(recent.directory)) candidates.unshift(recent)
     for (const candidate of candidates) {

@@ -95,7 +95,7 @@ export class ReplaceableState<State> implements LiveState<State> {
 }
 
 /** A view of one component of a live state, such as a feature's state within its context's state. */
-export class SelectedState<Whole, State> implements LiveState<State> {
+export class LiveStateView<Whole, State> implements LiveState<State> {
   constructor(
     private readonly whole: LiveState<Whole>,
     private readonly select: (whole: Whole) => State

@@ -10,7 +10,7 @@ import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { ReturnedFiles } from '../preserved/returned-segments.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { decodeChunk } from './chunks.js'
-import { requireContinuation } from './continuation.js'
+import { requireSameHistory } from './history-check.js'
 import { decodeManifest, encodeInventory, type TransferManifest } from './manifest.js'
 import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
@@ -113,7 +113,7 @@ export class ContextSink implements StateSink {
     const active = this.#manifest.segments.at(-1)!
     const { segment, dataLength: length, nextToken, recordsCrc } = active
     try {
-      await requireContinuation(current, await this.#flushedSegments(), segments)
+      await requireSameHistory(current, await this.#flushedSegments(), segments)
       const sealed = this.#manifest.segments.slice(0, -1)
       await SegmentManifest.create(current.options.store, state.keySpace, sealed)
       await this.options.install(position, {

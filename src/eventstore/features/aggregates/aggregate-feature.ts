@@ -1,7 +1,7 @@
 import { checkEvents, markSnapshot } from '../../../wire/index.js'
 import { checkAggregates, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
@@ -12,9 +12,9 @@ import {
 } from './aggregate-reader.js'
 import {
   AggregateState,
-  type AggregateStateNeeds,
+  type AggregateStateDeps,
   CONTEXT_CONVERTED,
-  classicEndAt
+  firstDcbToken
 } from './aggregate-state.js'
 import { AggregateEntry, encodeAppendEntry, restoreAppendEntry } from './append-entry.js'
 import { type ConditionalAppender, PositionedAppend } from './positioned-append.js'
@@ -24,7 +24,7 @@ import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 const NEVER_CANCELLED: Cancellable = { cancelled: false }
 
 /** What the aggregate API uses from the snapshot and DCB features. */
-export interface AggregateNeeds {
+export interface AggregateDeps {
   readonly snapshots: {
     newest(
       aggregateId: string,
@@ -39,9 +39,9 @@ export class AggregateApi {
   readonly #sequences: SequenceCheck
 
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<AggregateState>,
-    private readonly needs: AggregateNeeds
+    private readonly deps: AggregateDeps
   ) {
     this.#sequences = new SequenceCheck(store, () => state.current.context.index)
   }
@@ -53,7 +53,7 @@ export class AggregateApi {
   async append(events: readonly Buffer[], caller = NEVER_CANCELLED): Promise<number | undefined> {
     if (events.length === 0) return undefined
     const { store, state } = this
-    const { dcb } = this.needs
+    const { dcb } = this.deps
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
     throwIfRefused(checkTransactionSize(events.length, bytes, store.limits))
     checkEvents(events)
@@ -78,7 +78,7 @@ export class AggregateApi {
     const to = maxSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
     let from = Math.max(0, request.initialSequence)
     if (request.allowSnapshots && from === 0) {
-      const snapshot = await this.needs.snapshots.newest(aggregateId, to)
+      const snapshot = await this.deps.snapshots.newest(aggregateId, to)
       if (snapshot !== undefined) {
         yield [markSnapshot(snapshot.event)]
         from = snapshot.sequenceNumber + 1
@@ -133,7 +133,7 @@ export class AggregateApi {
   /** Returns an aggregate's highest sequence number, or −1 if the aggregate is unknown (EventStore.ReadHighestSequenceNr). */
   async highestSequence(aggregateId: string, caller = NEVER_CANCELLED): Promise<number> {
     await this.store.caughtUp()
-    if (this.needs.dcb.isActive)
+    if (this.deps.dcb.isActive)
       return this.readTagged(aggregateId, aggregate => aggregate.highestSequence(), caller)
     return (
       this.state.current.context.index.highestSequence(aggregateId) ??
@@ -159,7 +159,7 @@ export class AggregateApi {
       const reserving = this.#sequences.reserve(scan)
       reservations = reserving instanceof Promise ? await reserving : reserving
     } catch (error) {
-      if (this.needs.dcb.isActive) return false
+      if (this.deps.dcb.isActive) return false
       throw error
     }
     let isStored = false
@@ -178,16 +178,16 @@ export class AggregateApi {
 export const aggregateFeature = defineFeature({
   name: 'aggregates',
   entryKinds: AggregateEntry,
-  open: (context, classicEnd: number | undefined, needs: AggregateStateNeeds) =>
-    new AggregateState(context, classicEnd, needs),
-  serve: (store, state, needs: AggregateNeeds) => new AggregateApi(store, state, needs),
+  open: (context, classicEnd: number | undefined, deps: AggregateStateDeps) =>
+    new AggregateState(context, classicEnd, deps),
+  serve: (store, state, deps: AggregateDeps) => new AggregateApi(store, state, deps),
   restoreTransaction: restoreAppendEntry,
   async recover(_lost, saved) {
     if (saved !== undefined) return undefined
     let classicEnd: number | undefined
     return {
       claim(record) {
-        classicEnd ??= classicEndAt(record)
+        classicEnd ??= firstDcbToken(record)
         return undefined
       },
       finish: async () => classicEnd

@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import type { StateCore } from '../../core/feature.js'
+import type { StateServices } from '../../core/feature.js'
 import type { AggregateRun, RunRead } from '../../core/index/extent-index.js'
 
 /** The request of EventStore.ListAggregateEvents. */
@@ -19,7 +19,7 @@ export interface AggregateRange {
 }
 
 /** The subset of a context's state that is needed to read aggregates. */
-export type AggregateSource = Pick<StateCore, 'index' | 'segments' | 'options'>
+export type AggregateSource = Pick<StateServices, 'index' | 'segments' | 'options'>
 
 const EVENTS_PER_READ = 128
 /** How long after a read its events are assumed to remain in the operating system's page cache. */

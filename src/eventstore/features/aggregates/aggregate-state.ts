@@ -3,14 +3,14 @@ import type { TransactionRecord } from '../../../storage/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import { hasClassicEvents, scanFrames, type TransactionScan } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
+import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { CheckProgress, Criteria, DeletedEvents, MatchedEvent } from '../../core/tags/criteria.js'
 import { readEventCount, readEventFrames } from './append-entry.js'
 import { checkSequences } from './sequence-check.js'
 
 /** What the aggregate state uses from other features in a DCB context, where aggregate events are looked up by tag. */
-export interface AggregateStateNeeds {
+export interface AggregateStateDeps {
   readonly dcb: {
     readonly now: CheckProgress
     search(criteria: Criteria, slicer: TimeSlicer): EventSearch
@@ -41,10 +41,10 @@ export class AggregateState implements FeatureState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
 
   constructor(
-    readonly context: StateCore,
+    readonly context: StateServices,
     /** Token of the first event stored in DCB form, or undefined if there is none yet. No classic aggregate event comes after it. */
     public classicEnd: number | undefined,
-    readonly needs: AggregateStateNeeds
+    readonly deps: AggregateStateDeps
   ) {}
 
   prepare(_header: EntryHeader, data: Buffer): Promise<void> | undefined {
@@ -61,7 +61,7 @@ export class AggregateState implements FeatureState<number | undefined> {
   }
 
   eventsStored(record: TransactionRecord): void {
-    this.classicEnd ??= classicEndAt(record)
+    this.classicEnd ??= firstDcbToken(record)
   }
 
   save(): number | undefined {
@@ -106,6 +106,6 @@ export class AggregateState implements FeatureState<number | undefined> {
 }
 
 /** Returns the transaction's first token if its events are stored in DCB form, or undefined if they are classic. */
-export function classicEndAt({ events, firstToken }: TransactionRecord): number | undefined {
+export function firstDcbToken({ events, firstToken }: TransactionRecord): number | undefined {
   return hasClassicEvents(events) ? undefined : firstToken
 }

@@ -2,7 +2,7 @@ import { readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodePositioned } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import type { AppendResult, StoreCore } from '../../core/feature.js'
+import type { ApiServices, AppendResult } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
@@ -28,8 +28,8 @@ export interface ConditionalAppender {
   readonly conflicts: { record(token: number, marker: number): void }
 }
 
-interface PositionedAppendNeeds {
-  readonly store: Pick<StoreCore, 'limits' | 'caughtUp'>
+interface PositionedAppendDeps {
+  readonly store: Pick<ApiServices, 'limits' | 'caughtUp'>
   readonly state: LiveState<AggregateState>
   readonly appends: ConditionalAppender
 }
@@ -54,7 +54,7 @@ export class PositionedAppend {
   readonly #types = new Map<string, Buffer[]>()
 
   constructor(
-    private readonly needs: PositionedAppendNeeds,
+    private readonly deps: PositionedAppendDeps,
     private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
     private readonly slicer: TimeSlicer
   ) {
@@ -67,7 +67,7 @@ export class PositionedAppend {
 
   /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
   async run(): Promise<number> {
-    const { store, appends } = this.needs
+    const { store, appends } = this.deps
     const { events } = this.transaction
     const { checked, condition } = await this.#check()
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
@@ -84,12 +84,12 @@ export class PositionedAppend {
   }
 
   async #check(): Promise<CheckPassed> {
-    const { store, appends } = this.needs
-    let outcome = await this.needs.state.read(state => this.#checkAll(state))
+    const { store, appends } = this.deps
+    let outcome = await this.deps.state.read(state => this.#checkAll(state))
     if ('refusal' in outcome) {
       // A new leader may not yet have applied the events that the client read from another node.
       await store.caughtUp()
-      outcome = await this.needs.state.read(state => this.#checkAll(state))
+      outcome = await this.deps.state.read(state => this.#checkAll(state))
     }
     if (!('refusal' in outcome)) return outcome
     if (outcome.conflict) appends.conflicts.record(outcome.conflict.token, outcome.conflict.marker)
@@ -97,7 +97,7 @@ export class PositionedAppend {
   }
 
   async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
-    const checked = state.needs.dcb.now
+    const checked = state.deps.dcb.now
     const tags: { key: Buffer; value: Buffer }[] = []
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {

@@ -1,6 +1,6 @@
 import { ServerError } from '../../../wire/index.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
-import type { StoreCore } from '../../core/feature.js'
+import type { ApiServices } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 
 /** The sequence number reservations held by one transaction. */
@@ -21,7 +21,7 @@ export class SequenceCheck {
   readonly #reserved = new Map<string, SequenceReservation>()
 
   constructor(
-    private readonly store: Pick<StoreCore, 'caughtUp'>,
+    private readonly store: Pick<ApiServices, 'caughtUp'>,
     private readonly index: () => AggregateIndex
   ) {}
 

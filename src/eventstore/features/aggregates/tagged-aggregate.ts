@@ -105,7 +105,7 @@ export class TaggedAggregate {
     const declared = await this.declaredTypes()
     if (declared.length > 0) return declared
     const range = { from: this.start, to: this.head, slicer: this.slicer }
-    const remaining = await this.state.needs.dcb.keysWithValue(this.id, range)
+    const remaining = await this.state.deps.dcb.keysWithValue(this.id, range)
     const deleted = await this.#tombstones.keysWithValue(this.id, this.start)
     return distinctTypes([...remaining, ...deleted])
       .filter(isAggregateType)
@@ -124,7 +124,7 @@ export class TaggedAggregate {
   }
 
   get #tombstones(): DeletedAggregates {
-    return this.state.needs.retention.tombstones
+    return this.state.deps.retention.tombstones
   }
 
   /** Matches events appended through the aggregate API, and events tagged with the aggregate's id under one of these keys. */
@@ -133,7 +133,7 @@ export class TaggedAggregate {
   }
 
   #search(types: readonly Buffer[]): EventSearch {
-    return this.state.needs.dcb.search(this.#criteria(types), this.slicer)
+    return this.state.deps.dcb.search(this.#criteria(types), this.slicer)
   }
 
   /** Call this after searching the remaining events, so that it also covers events deleted during that search. */

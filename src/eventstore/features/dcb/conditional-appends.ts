@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import type { AppendResult, StoreCore } from '../../core/feature.js'
+import type { ApiServices, AppendResult } from '../../core/feature.js'
 import type { Cancellable, TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type CheckProgress, type Condition, matchesTerms } from '../../core/tags/criteria.js'
@@ -28,7 +28,7 @@ export class ConditionalAppends {
   retries = 0
 
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {

@@ -1,9 +1,9 @@
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ConditionalAppends } from './conditional-appends.js'
 import { DcbEntry } from './dcb-entries.js'
 import { DcbReads } from './dcb-reads.js'
-import { DcbState, type DcbStateNeeds } from './dcb-state.js'
+import { DcbState, type DcbStateDeps } from './dcb-state.js'
 import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagApi } from './tag-api.js'
@@ -17,7 +17,7 @@ export class DcbApi {
   readonly tags: TagApi
 
   constructor(
-    store: StoreCore,
+    store: ApiServices,
     private readonly state: LiveState<DcbState>,
     options: DcbOptions
   ) {
@@ -58,11 +58,11 @@ export const dcbFeature = defineFeature({
   name: 'dcb',
   entryKinds: DcbEntry,
   keyKinds: TagKey,
-  async open(context, saved: SavedTagChanges | undefined, needs: DcbStateNeeds) {
-    const state = new DcbState(context, saved, needs)
+  async open(context, saved: SavedTagChanges | undefined, deps: DcbStateDeps) {
+    const state = new DcbState(context, saved, deps)
     if (context.options.dcb === true) await state.indexes.open()
     return state
   },
-  serve: (store, state, needs: { readonly options: DcbOptions }) => new DcbApi(store, state, needs.options),
+  serve: (store, state, deps: { readonly options: DcbOptions }) => new DcbApi(store, state, deps.options),
   removeFiles: removeTables
 })

@@ -1,6 +1,6 @@
 import { ServerError } from '../../../wire/index.js'
 import { scanStoredEvent } from '../../core/append/stored-event.js'
-import type { StoreCore } from '../../core/feature.js'
+import type { ApiServices } from '../../core/feature.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type MatchedEvent, readSelection, type Selection } from '../../core/tags/criteria.js'
@@ -18,7 +18,7 @@ export class DcbReads {
   readonly #streams = new Set<AbortController>()
 
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {

@@ -1,10 +1,15 @@
 import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
-import type { BeforeRead, EventSegments, RecordLocation, TransactionRecord } from '../../../storage/index.js'
+import type {
+  BeforeReadHook,
+  EventSegments,
+  RecordLocation,
+  TransactionRecord
+} from '../../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../../wire/index.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { AppendResult, FeatureState, StateCore } from '../../core/feature.js'
+import type { AppendResult, FeatureState, StateServices } from '../../core/feature.js'
 import { TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
@@ -34,7 +39,7 @@ export interface Conflict {
 }
 
 /** What the DCB state uses from other features. */
-export interface DcbStateNeeds {
+export interface DcbStateDeps {
   readonly aggregates: { readonly classicEnd: number | undefined }
   readonly transformations: AppliedTransformations
   readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEvents }
@@ -55,12 +60,12 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly #cancellation = { cancelled: false }
 
   constructor(
-    readonly context: StateCore,
+    readonly context: StateServices,
     saved: SavedTagChanges | undefined,
-    private readonly needs: DcbStateNeeds
+    private readonly deps: DcbStateDeps
   ) {
     this.segments = context.segments
-    this.indexes = new IndexVersions(context, needs.transformations)
+    this.indexes = new IndexVersions(context, deps.transformations)
     this.changes = new TagChanges(context.overlay, context.keySpace, saved)
   }
 
@@ -69,16 +74,16 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   get transformedBefore(): number {
-    return this.needs.transformations.transformedBefore
+    return this.deps.transformations.transformedBefore
   }
 
   get tombstones(): DeletedEvents {
-    return this.needs.retention.tombstones
+    return this.deps.retention.tombstones
   }
 
   /** See `DcbApi.isActive`. */
   get isActive(): boolean {
-    if (this.needs.aggregates.classicEnd !== undefined) return true
+    if (this.deps.aggregates.classicEnd !== undefined) return true
     return this.context.options.dcb === true && this.index.stats.unindexedEvents <= UNINDEXED_EVENTS_MAX
   }
 
@@ -184,7 +189,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.indexes.open()
   }
 
-  verifyFiles(throttle: BeforeRead): Promise<void> {
+  verifyFiles(throttle: BeforeReadHook): Promise<void> {
     return this.index.verify(throttle)
   }
 
@@ -218,7 +223,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     const condition =
       bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
     // Replicas may see different names for an event that is being transformed, and may be unable to read an expired event.
-    const comparableFrom = Math.max(this.transformedBefore, this.needs.retention.expiredBefore)
+    const comparableFrom = Math.max(this.transformedBefore, this.deps.retention.expiredBefore)
     if (condition !== undefined && Math.max(condition.from, checked.head) < comparableFrom) {
       this.#prepared = { refusal: { conflict: comparableFrom - 1, isUnchecked: true } }
       return undefined

@@ -1,5 +1,5 @@
 import { FieldReader, GrpcStatus, readTagText, ServerError } from '../../../wire/index.js'
-import type { StoreCore } from '../../core/feature.js'
+import type { ApiServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
@@ -14,7 +14,7 @@ const SEQUENCE = 8
 /** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
 export class TagApi {
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {}

@@ -1,7 +1,7 @@
 import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
@@ -11,16 +11,16 @@ const SNAPSHOTS_PER_READ = 16
 /** After a snapshot larger than this, the next read fetches only one snapshot. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
 
-export interface KeyedSnapshotNeeds {
+export interface KeyedSnapshotDeps {
   readonly dcb: { requireActive(): void }
 }
 
 /** Implements the RPCs of the DcbSnapshotStore service. */
 export class KeyedSnapshotApi {
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<KeyedSnapshotState>,
-    private readonly needs: KeyedSnapshotNeeds
+    private readonly deps: KeyedSnapshotDeps
   ) {}
 
   /** Stores a snapshot, replacing one with the same key and sequence (Add). With `prune`, also deletes those with a lower sequence. */
@@ -44,7 +44,7 @@ export class KeyedSnapshotApi {
 
   /** Returns the snapshot with the highest sequence (GetLast). */
   async last(key: Buffer): Promise<KeyedSnapshot | undefined> {
-    this.needs.dcb.requireActive()
+    this.deps.dcb.requireActive()
     await this.store.caughtUp()
     return this.state.read(state => state.newest(hashSnapshotKey(key)))
   }
@@ -66,7 +66,7 @@ export class KeyedSnapshotApi {
   }
 
   async #propose(kind: number, ...body: Buffer[]): Promise<boolean> {
-    this.needs.dcb.requireActive()
+    this.deps.dcb.requireActive()
     return (await this.store.propose(encodeEntry(this.store.header(kind), ...body))) !== false
   }
 }
@@ -77,5 +77,5 @@ export const keyedSnapshotFeature = defineFeature({
   entryKinds: KeyedSnapshotEntry,
   keyKinds: KeyedSnapshotKey,
   open: context => new KeyedSnapshotState(context.overlay, context.keySpace),
-  serve: (store, state, needs: KeyedSnapshotNeeds) => new KeyedSnapshotApi(store, state, needs)
+  serve: (store, state, deps: KeyedSnapshotDeps) => new KeyedSnapshotApi(store, state, deps)
 })

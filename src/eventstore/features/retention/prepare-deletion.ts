@@ -22,7 +22,7 @@ export async function prepareDeletion(
   slicer: TimeSlicer
 ): Promise<DeletionStep> {
   const { segments } = state.context
-  const { dcb, transformations } = state.needs
+  const { dcb, transformations } = state.deps
   const from = segments.firstToken
   assert(before <= segments.nextToken, 'only stored events can be deleted')
   const seen = { from, tagChanges: dcb.changes.count, transformations: transformations.effectiveCount }

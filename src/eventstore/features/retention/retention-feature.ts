@@ -1,5 +1,5 @@
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import { encodeOrdered } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { SavedFeatures } from '../../core/state-schema.js'
@@ -15,7 +15,7 @@ import {
 import {
   RetentionKey,
   RetentionState,
-  type RetentionStateNeeds,
+  type RetentionStateDeps,
   retentionAfterStateLoss,
   type SavedRetention
 } from './retention-state.js'
@@ -37,7 +37,7 @@ export type RetentionProgress = Pick<
  */
 export class RetentionApi {
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<RetentionState>
   ) {}
 
@@ -110,8 +110,8 @@ export const retentionFeature = defineFeature({
   featureVersion: DELETION_FEATURE_VERSION,
   // Release 0.2.0 cannot open a state that has stubs or lacks its first segment files.
   manifestFormat: 3,
-  open: (context, saved: SavedRetention | undefined, needs: RetentionStateNeeds) =>
-    new RetentionState(context, saved, needs),
+  open: (context, saved: SavedRetention | undefined, deps: RetentionStateDeps) =>
+    new RetentionState(context, saved, deps),
   serve: (store, state) => new RetentionApi(store, state),
   firstToken: saved => saved?.deletedBefore ?? 0,
   recoverDeleted: retentionAfterStateLoss

@@ -1,6 +1,6 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState, MemberServices, StateCore } from '../../core/feature.js'
+import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { Term } from '../../core/tags/terms.js'
 import {
@@ -49,7 +49,7 @@ export function retentionAfterStateLoss(token: number): SavedRetention {
 }
 
 /** A tombstone records an event's name and tags, so retention depends on the two features that can change them. */
-export interface RetentionStateNeeds {
+export interface RetentionStateDeps {
   readonly transformations: { readonly effectiveCount: number }
   readonly dcb: {
     readonly changes: {
@@ -68,12 +68,12 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #oldestWatermark: Promise<TimeWatermark | undefined> | undefined
   /** Set by `prepare` if an event that the next entry deletes was retagged after the leader read it. */
   #wasRetagged = false
-  #services: MemberServices | undefined
+  #services: BackgroundServices | undefined
 
   constructor(
-    readonly context: StateCore,
+    readonly context: StateServices,
     private saved = UNUSED,
-    readonly needs: RetentionStateNeeds
+    readonly deps: RetentionStateDeps
   ) {
     this.tombstones = new Tombstones(context, this)
   }
@@ -146,7 +146,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.saved === UNUSED ? undefined : this.saved
   }
 
-  startWork(services: MemberServices): void {
+  startWork(services: BackgroundServices): void {
     this.#services = services
   }
 
@@ -172,7 +172,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   }
 
   async #findRetagged({ from, to, tagChanges }: DeletionStep): Promise<void> {
-    const { changes } = this.needs.dcb
+    const { changes } = this.deps.dcb
     this.#wasRetagged = false
     if (from >= changes.unchangedFrom) return
     for (let change = tagChanges; change < changes.count && !this.#wasRetagged; change++) {
@@ -184,7 +184,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   /** Applies a deletion. Returns false, and deletes nothing, if the events have changed since the leader derived the tombstones. */
   #delete({ from, to, transformations, tombstones }: DeletionStep): boolean {
     const { segments, overlay } = this.context
-    const isCurrent = !this.#wasRetagged && transformations === this.needs.transformations.effectiveCount
+    const isCurrent = !this.#wasRetagged && transformations === this.deps.transformations.effectiveCount
     if (!isCurrent || from !== segments.firstToken || to <= from) return false
     let { tombstonesWritten } = this
     for (const tombstone of tombstones) {

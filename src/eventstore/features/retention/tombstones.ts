@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { ServerError } from '../../../wire/index.js'
-import type { StateCore } from '../../core/feature.js'
+import type { StateServices } from '../../core/feature.js'
 import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import { contextBucket } from '../../core/state/keys.js'
 import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
@@ -41,7 +41,7 @@ export function createTombstone(term: Term, token: number, typeTag?: Term): Tomb
  */
 export class Tombstones implements DeletedEvents {
   constructor(
-    private readonly context: Pick<StateCore, 'segments' | 'overlay' | 'keySpace'>,
+    private readonly context: Pick<StateServices, 'segments' | 'overlay' | 'keySpace'>,
     private readonly retention: {
       readonly tombstonesWritten: number
       readonly tombstonesLostBefore: number

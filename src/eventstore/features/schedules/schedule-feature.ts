@@ -9,28 +9,28 @@ import {
 import { checkAggregate, checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodePositioned, encodeUntagged } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { encodeScheduleBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { recoverSchedules } from './schedule-recovery.js'
-import { ScheduleState, type ScheduleStateNeeds } from './schedule-state.js'
+import { ScheduleState, type ScheduleStateDeps } from './schedule-state.js'
 import { ScheduleKey } from './schedule-store.js'
 import { Scheduler } from './scheduler.js'
 
 /** Maximum length of a schedule token. A longer one is treated like any other unknown token, which is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
 
-export interface ScheduleNeeds {
+export interface ScheduleDeps {
   readonly dcb: { readonly isActive: boolean; requireActive(): void }
 }
 
 /** Implements the RPCs of the EventScheduler and DcbEventScheduler services. */
 export class ScheduleApi {
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<ScheduleState>,
-    private readonly needs: ScheduleNeeds
+    private readonly deps: ScheduleDeps
   ) {}
 
   /** Number of events waiting to be published. */
@@ -44,13 +44,13 @@ export class ScheduleApi {
     checkEvents([event])
     throwIfRefused(checkTransactionSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
-    const stored = this.needs.dcb.isActive ? encodePositioned(event) : event
+    const stored = this.deps.dcb.isActive ? encodePositioned(event) : event
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
 
   /** Like `schedule`, but for DcbEventScheduler: takes a dcb.proto `Event`, which is published without tags. */
   async scheduleDcbEvent(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
-    this.needs.dcb.requireActive()
+    this.deps.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
     throwIfRefused(checkTransactionSize(1, event.length, this.store.limits))
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeUntagged(event) })
@@ -61,7 +61,7 @@ export class ScheduleApi {
    * AXONIQ-2610 if no schedule with the token `replaces` is pending.
    */
   async move(dueMs: number, replaces: string): Promise<string> {
-    this.needs.dcb.requireActive()
+    this.deps.dcb.requireActive()
     return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
   }
 
@@ -101,8 +101,8 @@ export const scheduleFeature = defineFeature({
   keyKinds: ScheduleKey,
   eventKeyKinds: [ScheduleKey.schedule],
   initial: 0,
-  open: (context, count: number, needs: ScheduleStateNeeds) => new ScheduleState(context, count, needs),
-  serve: (store, state, needs: ScheduleNeeds) => new ScheduleApi(store, state, needs),
+  open: (context, count: number, deps: ScheduleStateDeps) => new ScheduleState(context, count, deps),
+  serve: (store, state, deps: ScheduleDeps) => new ScheduleApi(store, state, deps),
   lead: ({ store, state, api }) => new Scheduler(store, state, token => api.fire(token)),
   recover: recoverSchedules
 })

@@ -9,11 +9,11 @@ import {
 } from '../../core/append/stored-event.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
+import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
 import { decodeScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
 
-export interface ScheduleStateNeeds {
+export interface ScheduleStateDeps {
   /** Scheduled events are subject to the same sequence number checks as any other append. */
   readonly aggregates: {
     readonly classicEnd: number | undefined
@@ -28,9 +28,9 @@ export class ScheduleState implements FeatureState<number> {
   onScheduled: ((dueMs: number) => void) | undefined
 
   constructor(
-    private readonly context: StateCore,
+    private readonly context: StateServices,
     count: number,
-    private readonly needs: ScheduleStateNeeds
+    private readonly deps: ScheduleStateDeps
   ) {
     this.stored = new ScheduleStore(context, count)
   }
@@ -74,9 +74,9 @@ export class ScheduleState implements FeatureState<number> {
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return undefined
     const event = withPublishTime(scheduled.event, storedAtMs)
-    const isConverted = isClassic(event) && this.needs.aggregates.classicEnd !== undefined
+    const isConverted = isClassic(event) && this.deps.aggregates.classicEnd !== undefined
     const frames = encodeEventFrames([isConverted ? encodePositioned(event) : event])
-    const result = this.needs.aggregates.append(entry, { storedAtMs, frames, scan: scanFrames(frames, 1) })
+    const result = this.deps.aggregates.append(entry, { storedAtMs, frames, scan: scanFrames(frames, 1) })
     if (result instanceof ServerError) {
       this.stored.fail(scheduled, result.message)
       return result

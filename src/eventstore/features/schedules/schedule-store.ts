@@ -1,4 +1,4 @@
-import type { StateCore } from '../../core/feature.js'
+import type { StateServices } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { ScheduleBody } from './schedule-entries.js'
 
@@ -23,7 +23,7 @@ export class ScheduleStore {
   readonly #loaded = new Map<string, ScheduledEvent | undefined>()
 
   constructor(
-    private readonly context: Pick<StateCore, 'overlay' | 'keySpace'>,
+    private readonly context: Pick<StateServices, 'overlay' | 'keySpace'>,
     /** Number of events waiting to be published. */
     public count: number
   ) {}

@@ -1,6 +1,6 @@
 import { type Clock, DelayedTask } from '../../../kernel/index.js'
 import type { ServerError } from '../../../wire/index.js'
-import type { LeaderWork, StoreCore } from '../../core/feature.js'
+import type { ApiServices, LeaderTask } from '../../core/feature.js'
 import type { ScheduleState } from './schedule-state.js'
 
 /** Maximum timer delay. Timers do not follow the wall clock, so this bounds how late an event can be after the clock jumps forward. */
@@ -10,7 +10,7 @@ const RETRY_MS_MIN = 100
 const BATCH = 256
 
 /** Runs on a context's leader and publishes scheduled events when they are due. It uses a single timer and reads due events in batches. */
-export class Scheduler implements LeaderWork {
+export class Scheduler implements LeaderTask {
   readonly #clock: Clock
   readonly #nextRun: DelayedTask
   /** Time of the next run. */
@@ -20,7 +20,7 @@ export class Scheduler implements LeaderWork {
 
   /** Starts the scheduler. Its first run picks up all events that are already due. */
   constructor(
-    private readonly store: Pick<StoreCore, 'name' | 'options'>,
+    private readonly store: Pick<ApiServices, 'name' | 'options'>,
     private readonly state: Pick<ScheduleState, 'stored' | 'onScheduled'>,
     private readonly fire: (token: string) => Promise<ServerError | undefined>
   ) {

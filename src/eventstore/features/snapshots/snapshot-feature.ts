@@ -1,7 +1,7 @@
 import { checkEvents, type EventHead, markSnapshot, scanEvent } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import {
@@ -10,12 +10,12 @@ import {
   SnapshotEntry,
   type SnapshotOptions,
   SnapshotState,
-  type SnapshotStateNeeds
+  type SnapshotStateDeps
 } from './snapshot-state.js'
 import { SnapshotKey, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
 
 /** What the snapshot API uses from other features, and its options. */
-export interface SnapshotNeeds {
+export interface SnapshotDeps {
   readonly options: SnapshotOptions
   readonly dcb: { readonly isActive: boolean }
   readonly aggregates: {
@@ -32,9 +32,9 @@ export interface SnapshotNeeds {
 /** Implements the snapshot RPCs of the EventStore service. */
 export class SnapshotApi {
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<SnapshotState>,
-    private readonly needs: SnapshotNeeds
+    private readonly deps: SnapshotDeps
   ) {}
 
   /** Total number of snapshots ever stored. */
@@ -49,8 +49,8 @@ export class SnapshotApi {
     checkEvents([event])
     throwIfRefused(checkTransactionSize(1, event.length, store.limits))
     throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
-    const { options } = this.needs
-    const isDcb = this.needs.dcb.isActive
+    const { options } = this.deps
+    const isDcb = this.deps.dcb.isActive
     if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
     const isChecked =
       !isDcb && (options.checkSnapshotSequence || store.featureVersion < ENTRY_CHECK_FEATURE_VERSION)
@@ -103,7 +103,7 @@ export class SnapshotApi {
    */
   async #checkPosition(head: EventHead): Promise<void> {
     await this.store.caughtUp()
-    await this.needs.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
+    await this.deps.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
       if (!(await aggregate.has(head.sequenceNumber)))
         throw invalidSnapshotError(head, await aggregate.highestSequence())
     })
@@ -118,6 +118,6 @@ export const snapshotFeature = defineFeature({
   eventKeyKinds: [SnapshotKey.snapshot],
   featureVersion: ENTRY_CHECK_FEATURE_VERSION,
   initial: 0,
-  open: (context, count: number, needs: SnapshotStateNeeds) => new SnapshotState(context, count, needs),
-  serve: (store, state, needs: SnapshotNeeds) => new SnapshotApi(store, state, needs)
+  open: (context, count: number, deps: SnapshotStateDeps) => new SnapshotState(context, count, deps),
+  serve: (store, state, deps: SnapshotDeps) => new SnapshotApi(store, state, deps)
 })

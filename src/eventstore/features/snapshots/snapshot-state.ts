@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState, StateCore } from '../../core/feature.js'
+import type { FeatureState, StateServices } from '../../core/feature.js'
 import { SnapshotStore } from './snapshot-store.js'
 
 /** The log entry kinds for aggregate snapshots. The body of both is the snapshot as an encoded `Event`. */
@@ -27,7 +27,7 @@ export interface SnapshotOptions {
   readonly checkSnapshotSequence: boolean
 }
 
-export interface SnapshotStateNeeds {
+export interface SnapshotStateDeps {
   readonly options: SnapshotOptions
   readonly aggregates: { prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined }
 }
@@ -37,16 +37,16 @@ export class SnapshotState implements FeatureState<number> {
   readonly stored: SnapshotStore
 
   constructor(
-    private readonly context: StateCore,
+    private readonly context: StateServices,
     count: number,
-    private readonly needs: SnapshotStateNeeds
+    private readonly deps: SnapshotStateDeps
   ) {
     this.stored = new SnapshotStore(context, count)
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     if (kind === SnapshotEntry.unchecked) return undefined
-    return this.needs.aggregates.prepareSequences([scanEvent(entryBody(data)).aggregateIdentifier])
+    return this.deps.aggregates.prepareSequences([scanEvent(entryBody(data)).aggregateIdentifier])
   }
 
   apply({ kind }: EntryHeader, entry: CommittedEntry): ServerError | undefined {
@@ -67,7 +67,7 @@ export class SnapshotState implements FeatureState<number> {
 
   #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {
     const { featureVersion, index } = this.context
-    if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.needs.options.checkSnapshotSequence)
+    if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.deps.options.checkSnapshotSequence)
       return undefined
     const highest = index.highestSequence(aggregateIdentifier)
     assert(highest !== undefined, 'prepare must run before apply')

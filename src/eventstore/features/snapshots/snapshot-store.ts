@@ -1,4 +1,4 @@
-import type { StateCore } from '../../core/feature.js'
+import type { StateServices } from '../../core/feature.js'
 import { CACHED_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
 import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 
@@ -32,7 +32,7 @@ export class SnapshotStore {
   readonly #watchers = new Set<(aggregateId: string, sequenceNumber: number) => void>()
 
   constructor(
-    private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>,
+    private readonly context: Pick<StateServices, 'options' | 'overlay' | 'keySpace'>,
     /** Total number of snapshots ever stored. While it is zero, lookups are skipped. */
     public count: number
   ) {}

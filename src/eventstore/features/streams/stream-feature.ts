@@ -4,7 +4,7 @@ import type {
   ResetStreamConfiguration
 } from '../../../wire/generated/persistent-streams.js'
 import { encodeEntry } from '../../core/entry.js'
-import { defineFeature, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { DeliveryManager } from './delivery/delivery-manager.js'
@@ -35,7 +35,7 @@ export class StreamApi {
   readonly deliveries: DeliveryManager
 
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<StreamState>,
     readonly options: StreamOptions
   ) {
@@ -187,8 +187,8 @@ export const streamFeature = defineFeature({
   keyKinds: StreamKey,
   featureVersion: STREAM_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
-  serve: (store, state, needs: { readonly options: StreamOptions }) =>
-    new StreamApi(store, state, needs.options),
+  serve: (store, state, deps: { readonly options: StreamOptions }) =>
+    new StreamApi(store, state, deps.options),
   lead: ({ api }) => api.deliveries.lead()
 })
 

@@ -1,7 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState, StateCore } from '../../core/feature.js'
+import type { FeatureState, StateServices } from '../../core/feature.js'
 import { contextBucket } from '../../core/state/keys.js'
 import { unknownStreamError } from './stream-errors.js'
 import {
@@ -47,11 +47,11 @@ export class StreamState implements FeatureState<number | undefined> {
   onChanged: ((id: string) => void) | undefined
 
   private constructor(
-    readonly context: StateCore,
+    readonly context: StateServices,
     private generation: number
   ) {}
 
-  static async open(context: StateCore, generation = 0): Promise<StreamState> {
+  static async open(context: StateServices, generation = 0): Promise<StreamState> {
     const state = new StreamState(context, generation)
     if (generation === 0) return state
     const records = await context.overlay.range(state.#bucket('record'), {})

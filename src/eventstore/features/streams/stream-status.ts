@@ -1,4 +1,4 @@
-import type { StoreCore } from '../../core/feature.js'
+import type { ApiServices } from '../../core/feature.js'
 import type { DeliveryManager } from './delivery/delivery-manager.js'
 import type { StreamDefinition } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
@@ -13,7 +13,7 @@ export interface StreamStatus extends StreamDefinition {
 
 /** Returns the status of every stream, sorted by id. */
 export function streamStatuses(
-  store: Pick<StoreCore, 'firstToken' | 'lastToken'>,
+  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
   state: StreamState,
   deliveries: Pick<DeliveryManager, 'get'>
 ): StreamStatus[] {

@@ -1,4 +1,4 @@
-import type { Corrections, EventRun } from '../../../storage/index.js'
+import type { EventOverlay, EventRun } from '../../../storage/index.js'
 import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
 
@@ -14,7 +14,7 @@ export interface BacklogItem {
  * changes of applied transformations from the state store. A replica that is slow, was offline or has a full disk therefore never serves
  * old content, and does not delay the others.
  */
-export class TransformationBacklog implements Corrections {
+export class TransformationBacklog implements EventOverlay {
   readonly items: BacklogItem[] = []
 
   constructor(private readonly stored: TransformationStore) {}

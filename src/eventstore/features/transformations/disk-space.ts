@@ -1,7 +1,7 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
-import type { StateCore } from '../../core/feature.js'
+import type { StateServices } from '../../core/feature.js'
 import type { Transformation } from './transformation.js'
 
 /**
@@ -25,7 +25,7 @@ export function rewrittenBytesMax(
  * total growth. Throws AXONIQ-9100 if space is insufficient, or AXONIQ-2001 if a file could become too large.
  */
 export async function checkSpaceToApply(
-  { segments, options }: Pick<StateCore, 'segments' | 'options'>,
+  { segments, options }: Pick<StateServices, 'segments' | 'options'>,
   transformation: Transformation
 ): Promise<void> {
   const { from, to, growthBytes } = transformation.extent

@@ -1,17 +1,17 @@
 import { join } from 'node:path'
 import { type SegmentDirectory, StorageCorruptionError } from '../../../storage/index.js'
-import type { MemberServices, StateCore } from '../../core/feature.js'
+import type { BackgroundServices, StateServices } from '../../core/feature.js'
 import type { BacklogItem } from './backlog.js'
 import { checkDiskSpace, rewrittenBytesMax } from './disk-space.js'
 import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
-import type { Waiter } from './waiter.js'
+import type { WorkerWaiter } from './waiter.js'
 
 /** The dependencies shared by the steps of the transformation worker. */
-export interface WorkerEnvironment extends MemberServices {
-  readonly context: Pick<StateCore, 'options' | 'segments' | 'manifest' | 'keySpace'>
+export interface WorkerEnvironment extends BackgroundServices {
+  readonly context: Pick<StateServices, 'options' | 'segments' | 'manifest' | 'keySpace'>
   readonly stored: TransformationStore
-  readonly waiter: Waiter
+  readonly waiter: WorkerWaiter
 }
 
 /** Name of the temporary file, in the context's directory, to which the next version of a segment is written. */

@@ -1,6 +1,6 @@
 import { encodeEventFrames, iterateEvents } from '../../../storage/index.js'
 import { encodeEntry, entryBody } from '../../core/entry.js'
-import type { StoreCore } from '../../core/feature.js'
+import type { ApiServices } from '../../core/feature.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import type { ChangeBounds, RequestPrecondition } from './transformation.js'
 
@@ -38,7 +38,7 @@ const LENGTH_BYTES = 4
 
 /** Proposes a step, and resolves once it is durable and applied on this node. Throws if `apply` rejects it. */
 export async function proposeStep(
-  store: Pick<StoreCore, 'header' | 'propose'>,
+  store: Pick<ApiServices, 'header' | 'propose'>,
   step: TransformationStep,
   events: readonly Buffer[] = []
 ): Promise<void> {

@@ -1,6 +1,6 @@
 import { sleep, type Throttle, token } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
-import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
+import { type ApiServices, defineFeature, type StateServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { checkSpaceToApply } from './disk-space.js'
@@ -17,7 +17,7 @@ import { proposeStep, TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from
 import {
   type SavedTransformations,
   TransformationState,
-  type TransformationStateNeeds
+  type TransformationStateDeps
 } from './transformation-state.js'
 import { TransformationKey } from './transformation-store.js'
 import type { TransformationSummary } from './transformation-summary.js'
@@ -58,7 +58,7 @@ export class TransformationApi {
   readonly #throttle: Throttle
 
   constructor(
-    private readonly store: StoreCore,
+    private readonly store: ApiServices,
     private readonly state: LiveState<TransformationState>
   ) {
     this.#throttle = appendAwareThrottle(store)
@@ -150,7 +150,7 @@ export class TransformationApi {
 
 /** Validates a prefix of the requests, stopping before the first invalid one. The next call starts with that request and throws. */
 async function prepareChanges(
-  context: Pick<StateCore, 'segments' | 'options'>,
+  context: Pick<StateServices, 'segments' | 'options'>,
   requests: readonly ChangeRequest[]
 ): Promise<CheckedChange[]> {
   const first = requests[0]!
@@ -170,7 +170,7 @@ async function prepareChanges(
 }
 
 async function storedEvent(
-  { segments, options }: Pick<StateCore, 'segments' | 'options'>,
+  { segments, options }: Pick<StateServices, 'segments' | 'options'>,
   token: number
 ): Promise<Buffer> {
   const { firstToken, events } = await segments.cursor(token).next(1, 0)
@@ -187,8 +187,8 @@ export const transformationFeature = defineFeature({
   keyKinds: TransformationKey,
   eventKeyKinds: [TransformationKey.transformation],
   featureVersion: TRANSFORMATION_FEATURE_VERSION,
-  async open(context, saved: SavedTransformations | undefined, needs: TransformationStateNeeds) {
-    const state = new TransformationState(context, saved, needs)
+  async open(context, saved: SavedTransformations | undefined, deps: TransformationStateDeps) {
+    const state = new TransformationState(context, saved, deps)
     if (saved !== undefined) await removeTemporaryFile(context.options)
     await state.load()
     return state

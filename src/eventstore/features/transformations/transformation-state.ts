@@ -1,7 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { FeatureState, MemberServices, StateCore } from '../../core/feature.js'
+import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
 import { TransformationBacklog } from './backlog.js'
 import {
   type ChangeBounds,
@@ -30,7 +30,7 @@ export interface SavedTransformations {
 
 const UNUSED: SavedTransformations = { version: 0, extent: NO_CHANGE_BOUNDS, compactions: 0 }
 
-export interface TransformationStateNeeds {
+export interface TransformationStateDeps {
   readonly dcb: { eventsTransformed(): void }
 }
 
@@ -41,13 +41,13 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   /** The number of the last compaction that this replica has finished. */
   finishedCompactions = 0
   isLeading = false
-  #services: MemberServices | undefined
+  #services: BackgroundServices | undefined
   #worker: TransformationWorker | undefined
 
   constructor(
-    readonly context: StateCore,
+    readonly context: StateServices,
     public saved = UNUSED,
-    private readonly needs: TransformationStateNeeds
+    private readonly deps: TransformationStateDeps
   ) {
     this.stored = new TransformationStore(context)
     this.backlog = new TransformationBacklog(this.stored)
@@ -147,7 +147,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return this.saved === UNUSED ? undefined : this.saved
   }
 
-  startWork(services: MemberServices): void {
+  startWork(services: BackgroundServices): void {
     this.#services = services
     this.wake()
   }
@@ -213,7 +213,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   #finish(applying: Transformation, appliedAtMs: number): void {
     this.saved = { ...this.saved, version: applying.version }
     this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
-    this.needs.dcb.eventsTransformed()
+    this.deps.dcb.eventsTransformed()
   }
 
   #enter(newest: Transformation): void {

@@ -1,4 +1,4 @@
-import type { StateCore } from '../../core/feature.js'
+import type { StateServices } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered, writeKey } from '../../core/state/keys.js'
 import type { Transformation } from './transformation.js'
 
@@ -35,7 +35,7 @@ const PAGE_BYTES_MAX = 1024 * 1024
  * between replicas. A replica's keys and files together always yield the same events, including in a state transfer or backup.
  */
 export class TransformationStore {
-  constructor(private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>) {}
+  constructor(private readonly context: Pick<StateServices, 'options' | 'overlay' | 'keySpace'>) {}
 
   putFinished(ended: Transformation): void {
     const value = Buffer.from(JSON.stringify(ended))

@@ -1,11 +1,11 @@
 import { BackgroundTask, reasonOf } from '../../../kernel/index.js'
-import type { MemberServices } from '../../core/feature.js'
+import type { BackgroundServices } from '../../core/feature.js'
 import type { BacklogItem, TransformationBacklog } from './backlog.js'
 import { eraseOldContent } from './erasure.js'
 import { rewriteSegments, type WorkerEnvironment } from './segment-rewrite.js'
 import type { Transformation } from './transformation.js'
 import { proposeStep } from './transformation-entries.js'
-import { Waiter } from './waiter.js'
+import { WorkerWaiter } from './waiter.js'
 
 /** The subset of the transformation state that the worker reads and updates. */
 interface WorkerState extends Pick<WorkerEnvironment, 'context' | 'stored'> {
@@ -28,9 +28,9 @@ export class TransformationWorker {
   /** Consecutive failures during which no event was rewritten. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
-  constructor(state: WorkerState, services: MemberServices) {
+  constructor(state: WorkerState, services: BackgroundServices) {
     const { clock, log, name: context } = state.context.options
-    const waiter = new Waiter(services.store)
+    const waiter = new WorkerWaiter(services.store)
     this.#environment = { ...services, state, context: state.context, stored: state.stored, waiter }
     this.#task = new BackgroundTask({
       clock,

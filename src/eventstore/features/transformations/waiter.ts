@@ -1,6 +1,6 @@
 import { sleep, type Throttle } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
-import type { StoreCore } from '../../core/feature.js'
+import type { ApiServices } from '../../core/feature.js'
 
 const POLL_INTERVAL_MS = 500
 const REPORT_AFTER_MS = 5000
@@ -10,7 +10,7 @@ const OVERDUE_MS = 60_000
  * Polls and throttles on behalf of the transformation worker. The work must complete eventually, so a long wait is reported instead of
  * timing out.
  */
-export class Waiter {
+export class WorkerWaiter {
   /** Why the worker is blocked, as a message for operators. */
   obstacle: string | undefined
   /** Whether the current wait has lasted a minute or more. */
@@ -18,7 +18,7 @@ export class Waiter {
   readonly #stopped = new AbortController()
   readonly #throttle: Throttle
 
-  constructor(private readonly store: Pick<StoreCore, 'name' | 'options' | 'streamsEnded' | 'lastToken'>) {
+  constructor(private readonly store: Pick<ApiServices, 'name' | 'options' | 'streamsEnded' | 'lastToken'>) {
     this.#throttle = appendAwareThrottle(store, this.#stopped.signal)
   }
 

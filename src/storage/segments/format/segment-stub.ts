@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
-import { type Evidence, isJustifiedBy, truncateEventFile } from '../../event-file-guard.js'
+import { isJustifiedBy, type Justification, truncateEventFile } from '../../event-file-guard.js'
 import type { FileSystem } from '../../file-system.js'
 import type { SegmentSummary } from '../types.js'
 import { readU64 } from './record-header.js'
@@ -26,7 +26,7 @@ export async function writeStub(fs: FileSystem, path: string, summary: SegmentSu
 export async function shrinkToStub(
   fs: FileSystem,
   { path, summary }: { readonly path: string; readonly summary: SegmentSummary },
-  evidence: Evidence
+  evidence: Justification
 ): Promise<void> {
   assert(
     isJustifiedBy(evidence, { kind: 'truncate', path, length: STUB_BYTES }),

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { Mutex } from '../../../kernel/index.js'
-import { type Evidence, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
+import { type Justification, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
 import { StorageFullError } from '../../storage-errors.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from '../format/record-header.js'
 import { shrinkToStub, writeStub, writeSynced } from '../format/segment-stub.js'
@@ -119,7 +119,7 @@ export class SegmentRetention {
    * Replaces the file with a stub. The segment must be covered by a checkpoint. Returns false, and keeps the file, if there is a hold or
    * `isStillSafe` returns false at the last moment.
    */
-  offload(summary: SegmentSummary, evidence: Evidence, isStillSafe: () => boolean): Promise<boolean> {
+  offload(summary: SegmentSummary, evidence: Justification, isStillSafe: () => boolean): Promise<boolean> {
     return this.#change(async replacement => {
       const { fs, cache } = this.options
       let isFull = false

@@ -6,7 +6,7 @@ import { scanSealed } from '../read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from '../repair/segment-repair.js'
 import type { Segment } from '../segment.js'
-import type { Corrections, SegmentSummary, TransactionVisitor } from '../types.js'
+import type { EventOverlay, SegmentSummary, TransactionVisitor } from '../types.js'
 import { type RewriteOptions, SegmentRewriter } from './segment-rewriter.js'
 
 /**
@@ -22,7 +22,7 @@ export class SegmentVersions {
   ) {}
 
   /** Makes cursors and point reads return corrected events from now on. */
-  correctWith(corrections: Corrections): void {
+  correctWith(corrections: EventOverlay): void {
     this.source.corrections = corrections
   }
 

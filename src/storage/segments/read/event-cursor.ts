@@ -3,7 +3,7 @@ import { BlockIndex } from '../format/block-index.js'
 import { ShiftSide } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
 import type { SegmentList } from '../segment-list.js'
-import type { Corrections, Corruption, EventRun } from '../types.js'
+import type { Corruption, EventOverlay, EventRun } from '../types.js'
 import type { EventTail, TailPosition } from '../write/event-tail.js'
 import type { BlockReader } from './block-reader.js'
 import { takeWithinBytes } from './point-reader.js'
@@ -17,7 +17,7 @@ export interface EventSource {
   readonly blocks: BlockReader
   /** Handles a failed read: resolves if the read should be retried, and otherwise rethrows the error. */
   readonly recover: (segment: Segment, error: unknown, known: Corruption | undefined) => Promise<void>
-  corrections?: Corrections
+  corrections?: EventOverlay
 }
 
 type Bounds = [countMax: number, bytesMax: number, positions: number[] | undefined]
@@ -75,7 +75,7 @@ export class EventCursor {
   }
 
   async #readCorrected(
-    corrections: Corrections,
+    corrections: EventOverlay,
     ...[countMax, bytesMax, positions]: Bounds
   ): Promise<EventRun> {
     const { token: firstToken } = this.#position

@@ -16,7 +16,7 @@ export const FOREIGN_FILE = 'the file is an older version, or belongs to another
 const THROTTLE_BYTES = 64 * 1024
 
 /** Awaited before each read, with the number of bytes to be read. It delays the work, or throws to abort it. */
-export type BeforeRead = (bytes: number) => Promise<void>
+export type BeforeReadHook = (bytes: number) => Promise<void>
 
 /**
  * Reads a whole file and returns its corruption, or undefined if it is the expected segment and intact. For an active segment (`fileLength`
@@ -26,7 +26,7 @@ export async function findCorruption(
   fs: FileSystem,
   path: string,
   expected: SegmentSummary,
-  throttle?: BeforeRead
+  throttle?: BeforeReadHook
 ): Promise<Corruption | undefined> {
   const file = await openIfExists(fs, path)
   if (file === undefined) return wholeFileCorruption(expected, 'unproven', MISSING_FILE)

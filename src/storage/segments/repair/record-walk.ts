@@ -126,7 +126,7 @@ export function mergeFrames(
  * Replaces a record's corrupt frames with the corresponding frames from another version of it, from before or after a transformation.
  * Returns undefined unless the result matches the header, so content that a transformation has erased never comes back.
  */
-export function completeFromVersion(
+export function repairFromOtherVersion(
   { record, corrupt }: ReturnType<typeof mergeFrames>,
   header: RecordHeader,
   version: Buffer

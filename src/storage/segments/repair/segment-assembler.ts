@@ -14,11 +14,11 @@ import type { Segment } from '../segment.js'
 import { type LostFrames, RECORDS_BYTES_MAX, type RecordSource, type SegmentSummary } from '../types.js'
 import {
   ByteWindow,
-  completeFromVersion,
   decodeHeaderForToken,
   isIntactRecord,
   mergeFrames,
   type RecordBoundary,
+  repairFromOtherVersion,
   walkRecords
 } from './record-walk.js'
 
@@ -179,7 +179,7 @@ export class SegmentAssembler {
     const { record, corrupt } = mergeFrames(copies, header)
     head.copy(record)
     for (const version of corrupt.length > 0 ? otherVersions : []) {
-      const completed = completeFromVersion({ record, corrupt }, header, version)
+      const completed = repairFromOtherVersion({ record, corrupt }, header, version)
       if (completed !== undefined) return completed
     }
     for (const { index, count, offset, end } of corrupt) {

@@ -11,7 +11,7 @@ import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from '../segment.js'
 import { UnreadableSegmentError } from '../segment-errors.js'
 import { isSameSegment, summaryOf } from '../segment-summary.js'
 import type { Corruption, CorruptSegment, RecordSource, RepairCoordinator } from '../types.js'
-import { type BeforeRead, findCorruption, readUnverified } from './corruption-scan.js'
+import { type BeforeReadHook, findCorruption, readUnverified } from './corruption-scan.js'
 import { repairRecords } from './partial-repair.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
 import type { ExpectedSegment } from './segment-assembler.js'
@@ -90,7 +90,7 @@ export class SegmentIntegrity {
   /**
    * Verifies the whole file of the segment that starts with this token, and records the result. A corrupt stub is rewritten immediately.
    */
-  check(firstToken: number, throttle?: BeforeRead): Promise<void> {
+  check(firstToken: number, throttle?: BeforeReadHook): Promise<void> {
     const segment = this.dependencies.segments.find(firstToken)
     return segment === undefined ? Promise.resolve() : this.#running.track(this.#check(segment, throttle))
   }
@@ -154,7 +154,7 @@ export class SegmentIntegrity {
     return check
   }
 
-  async #check(segment: Segment, throttle?: BeforeRead): Promise<void> {
+  async #check(segment: Segment, throttle?: BeforeReadHook): Promise<void> {
     const { fs } = this.options
     const { signal } = this.dependencies.blocks.closing
     signal.throwIfAborted()

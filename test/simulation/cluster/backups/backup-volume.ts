@@ -1,6 +1,6 @@
 import type { BackupReport, BackupRequest } from '../../../../plugins/backup/backup-status.js'
 import type { NodeDirectories } from '../../../../plugins/backup/node-directories.js'
-import { type Destruction, FaultyFileSystem } from '../../../../src/storage/testing.js'
+import { type DestructiveOperation, FaultyFileSystem } from '../../../../src/storage/testing.js'
 import { randomFor } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
@@ -102,7 +102,7 @@ export class BackupVolume {
     this.#backups = parseBackups(this.fs, DAILY)
   }
 
-  #destroyed({ operation, path }: Destruction): void {
+  #destroyed({ operation, path }: DestructiveOperation): void {
     const isOfBackup = [...this.#backups.keys()].some(folder => path.startsWith(`${folder}/`))
     // A write can reach a complete backup through a hard link, and removing the `incomplete` marker completes a backup.
     if (isOfBackup || operation !== 'remove' || path.endsWith('/incomplete'))

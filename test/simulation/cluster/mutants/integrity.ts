@@ -75,7 +75,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: 'false'
       },
       {
-        file: 'src/eventstore/core/transfer/continuation',
+        file: 'src/eventstore/core/transfer/history-check',
         find: 'if (last === undefined)',
         replace: 'if (true)'
       }

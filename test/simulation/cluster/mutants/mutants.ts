@@ -68,7 +68,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' },
       // Without this patch, no SECONDARY is ever removed while it has the last copy; quarantine is only a second line of defense.
-      { file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }
+      { file: 'src/cluster/membership/join-handler', find: 'contexts.length > 0', replace: 'false' }
     ],
     invariant: 'last copy',
     with: ['lateVolume', 'tiering'],
@@ -107,7 +107,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'secondary-on-bare-mount',
     description:
       'a SECONDARY that starts without its volumes rejoins automatically, and primaries offload to it',
-    patches: [{ file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }],
+    patches: [{ file: 'src/cluster/membership/join-handler', find: 'contexts.length > 0', replace: 'false' }],
     with: ['lateVolume', 'tiering'],
     isExclusive: true,
     seed: 3

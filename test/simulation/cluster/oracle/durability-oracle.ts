@@ -1,5 +1,5 @@
 import type { FaultyFile } from '../../../../src/storage/testing/faulty-file.js'
-import type { Destruction, FaultyFileSystem } from '../../../../src/storage/testing.js'
+import type { DestructiveOperation, FaultyFileSystem } from '../../../../src/storage/testing.js'
 import { InvariantViolation } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { type Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
@@ -83,7 +83,7 @@ export class DurabilityOracle {
     return new Set(files.flatMap(([, file]) => [...this.#parse(file).readable]))
   }
 
-  #destroyed(node: string, { operation, path, content, from, to }: Destruction): void {
+  #destroyed(node: string, { operation, path, content, from, to }: DestructiveOperation): void {
     const start = Math.max(0, from - FRAME_BYTES_MAX)
     const near = intactFrames(content.subarray(start, to + FRAME_BYTES_MAX))
     const frames = near.filter(frame => start + frame.from < to && start + frame.to > from)

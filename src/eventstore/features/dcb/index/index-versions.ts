@@ -1,5 +1,5 @@
 import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
-import type { StateCore } from '../../../core/feature.js'
+import type { StateServices } from '../../../core/feature.js'
 import { listIndexVersions, removeTables } from './sstable-files.js'
 import { TagIndex } from './tag-index.js'
 
@@ -23,7 +23,7 @@ export class IndexVersions {
   #rebuild: BackgroundTask | undefined
 
   constructor(
-    private readonly context: Pick<StateCore, 'options' | 'segments'>,
+    private readonly context: Pick<StateServices, 'options' | 'segments'>,
     private readonly transformations: AppliedTransformations
   ) {
     this.current = this.#create(this.#desiredVersion)

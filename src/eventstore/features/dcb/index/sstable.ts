@@ -1,5 +1,5 @@
 import { InFlight, reasonOf } from '../../../../kernel/index.js'
-import { type BeforeRead, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
+import { type BeforeReadHook, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
 import { WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { PostingList, PostingSource } from './posting-list.js'
@@ -114,7 +114,7 @@ export class SSTable implements PostingSource, SSTableRange {
   }
 
   /** Verifies every block, bypassing the cache. The Bloom filter is in memory and was verified when the table was opened. */
-  async verify(throttle: BeforeRead): Promise<void> {
+  async verify(throttle: BeforeReadHook): Promise<void> {
     const { blocks } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_CHECK) {
       const count = Math.min(BLOCKS_PER_CHECK, blocks - first)

@@ -1,6 +1,6 @@
 import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import {
-  type BeforeRead,
+  type BeforeReadHook,
   type EventSegments,
   EXTENT_BYTES,
   FRAME_HEADER_BYTES,
@@ -163,7 +163,7 @@ export class TagIndex {
   }
 
   /** Verifies the checksums of all tables, and rebuilds the corrupt ones. */
-  async verify(throttle: BeforeRead): Promise<void> {
+  async verify(throttle: BeforeReadHook): Promise<void> {
     for (const table of [...this.#tables]) {
       await table.verify(throttle).catch((error: unknown) => {
         if (!(error instanceof UnusableTableError)) throw error

@@ -1,16 +1,16 @@
-import type { LeaderWork, StoreCore } from '../../../core/feature.js'
+import type { ApiServices, LeaderTask } from '../../../core/feature.js'
 import type { LiveState } from '../../../core/state/replaceable-state.js'
 import { notServedError, unknownStreamError } from '../stream-errors.js'
 import type { StreamOptions } from '../stream-options.js'
 import type { StreamChange, StreamState } from '../stream-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
-import { StreamDelivery, type StreamDeliveryNeeds } from './stream-delivery.js'
+import { StreamDelivery, type StreamDeliveryDeps } from './stream-delivery.js'
 
 /**
  * Tracks the streams of a context that have clients. This state is not replicated: it is discarded when leadership ends, and clients
  * reconnect.
  */
-export class DeliveryManager implements StreamDeliveryNeeds {
+export class DeliveryManager implements StreamDeliveryDeps {
   /** Counters since the context was opened on this node. */
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
   readonly #byId = new Map<string, StreamDelivery>()
@@ -18,7 +18,7 @@ export class DeliveryManager implements StreamDeliveryNeeds {
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
   constructor(
-    readonly store: Pick<StoreCore, 'name' | 'options' | 'streamsEnded' | 'lastToken'>,
+    readonly store: Pick<ApiServices, 'name' | 'options' | 'streamsEnded' | 'lastToken'>,
     readonly state: LiveState<StreamState>,
     readonly options: StreamOptions,
     readonly propose: (change: StreamChange) => Promise<unknown>
@@ -37,7 +37,7 @@ export class DeliveryManager implements StreamDeliveryNeeds {
     return this.#byId.get(id)
   }
 
-  lead(): LeaderWork {
+  lead(): LeaderTask {
     const state = this.state.current
     this.#leadership = { sinceMs: this.store.options.clock.monotonicMs(), generation: state.save() ?? 0 }
     state.onChanged = id => {

@@ -1,7 +1,7 @@
 import type { EventCursor, EventRun, EventSegments } from '../../../../storage/index.js'
 import { encodeEventSignal } from '../../../../wire/index.js'
 import { asClassicEvent } from '../../../core/append/event-views.js'
-import type { StoreCore } from '../../../core/feature.js'
+import type { ApiServices } from '../../../core/feature.js'
 import type { LiveState } from '../../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from '../event-partitioner.js'
 import type { StreamOptions } from '../stream-options.js'
@@ -9,8 +9,8 @@ import { classifyRedelivery, type StreamRecord } from '../stream-record.js'
 import type { StreamState } from '../stream-state.js'
 import type { Lease } from './lease.js'
 
-export interface EventFeedNeeds {
-  readonly store: Pick<StoreCore, 'name' | 'options' | 'lastToken'>
+export interface EventFeedDeps {
+  readonly store: Pick<ApiServices, 'name' | 'options' | 'lastToken'>
   readonly state: LiveState<StreamState>
   readonly options: StreamOptions
   readonly counts: { events: number }
@@ -32,14 +32,14 @@ export class EventFeed {
   #isStopped = false
 
   constructor(
-    private readonly needs: EventFeedNeeds,
+    private readonly deps: EventFeedDeps,
     private readonly delivery: {
       readonly leases: ReadonlyMap<number, Lease>
       readonly progress: { watchSkipped(): void }
     },
     readonly record: StreamRecord
   ) {
-    const { store, options } = needs
+    const { store, options } = deps
     this.#partitioner = new EventPartitioner(record.definition, options.selector)
     this.#partitioner.onUndecided = token =>
       store.options.log.warn(
@@ -51,12 +51,12 @@ export class EventFeed {
   readonly wake = (): void => {
     if (this.#isRunning || this.#isStopped) return
     this.#isRunning = true
-    this.needs.store.options.tail.scheduler.add(() => this.#round())
+    this.deps.store.options.tail.scheduler.add(() => this.#round())
   }
 
   stop(): void {
     this.#isStopped = true
-    this.needs.store.options.tail.forget(this.wake)
+    this.deps.store.options.tail.forget(this.wake)
   }
 
   #round(): void {
@@ -64,7 +64,7 @@ export class EventFeed {
     const lease = this.#choose()
     if (lease === undefined) {
       this.#isRunning = false
-      this.needs.store.options.tail.wait(this.wake)
+      this.deps.store.options.tail.wait(this.wake)
     } else void this.#serve(lease)
   }
 
@@ -73,7 +73,7 @@ export class EventFeed {
    * round-robin, so that the others do not starve.
    */
   #choose(): Lease | undefined {
-    const lastToken = this.needs.store.lastToken()
+    const lastToken = this.deps.store.lastToken()
     const due = [...this.delivery.leases.values()].filter(
       lease => lease.canReceive && lease.nextToken <= lastToken
     )
@@ -85,7 +85,7 @@ export class EventFeed {
 
   async #serve(lease: Lease): Promise<void> {
     try {
-      const run = await this.needs.state.read(({ context }) => this.#read(context.segments, lease.nextToken))
+      const run = await this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken))
       if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
       const hashes = run.events.length === 0 ? [] : await this.#partitioner.hashEvents(run)
       await this.#queueSend(() => this.#distribute(run, hashes))
@@ -99,7 +99,7 @@ export class EventFeed {
   /** Queues a send for a later round. Many streams may have read the same large event, and must not all send it in one event loop tick. */
   #queueSend(send: () => void): Promise<void> {
     return new Promise((resolve, reject) =>
-      this.needs.store.options.tail.scheduler.add(() => {
+      this.deps.store.options.tail.scheduler.add(() => {
         try {
           if (!this.#isStopped) send()
           resolve()
@@ -115,8 +115,8 @@ export class EventFeed {
     lease.nextToken = firstToken
     // Token 0 means the oldest available event.
     if (nextToken === 0) return
-    this.needs.store.options.log.warn(
-      { context: this.needs.store.name, stream: this.record.id, segment, fromToken: nextToken, firstToken },
+    this.deps.store.options.log.warn(
+      { context: this.deps.store.name, stream: this.record.id, segment, fromToken: nextToken, firstToken },
       'retention deleted events before a persistent stream reached them; continuing from the oldest remaining event'
     )
   }
@@ -137,7 +137,7 @@ export class EventFeed {
       const lease = this.delivery.leases.get(segment)
       return lease?.canReceive && lease.nextToken >= firstToken ? lease : undefined
     })
-    const { counts } = this.needs
+    const { counts } = this.deps
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
       const lease = receivers[segment]
@@ -170,7 +170,7 @@ export class EventFeed {
     }
     for (const lease of receivers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
-    this.needs.store.options.tail.scheduler.sent(sentBytes)
+    this.deps.store.options.tail.scheduler.sent(sentBytes)
     this.delivery.progress.watchSkipped()
   }
 }

@@ -1,12 +1,12 @@
 import { DelayedTask } from '../../../../kernel/index.js'
-import type { StoreCore } from '../../../core/feature.js'
+import type { ApiServices } from '../../../core/feature.js'
 import type { StreamOptions } from '../stream-options.js'
 import type { SegmentProgress } from '../stream-record.js'
 import type { StreamChange } from '../stream-state.js'
 import type { Lease } from './lease.js'
 
-export interface ProgressWriterNeeds {
-  readonly store: Pick<StoreCore, 'name' | 'options'>
+export interface ProgressWriterDeps {
+  readonly store: Pick<ApiServices, 'name' | 'options'>
   readonly options: StreamOptions
   readonly counts: { failedWrites: number }
   propose(change: StreamChange): Promise<unknown>
@@ -35,10 +35,10 @@ export class ProgressWriter {
   #hasFailed = false
 
   constructor(
-    private readonly needs: ProgressWriterNeeds,
+    private readonly deps: ProgressWriterDeps,
     private readonly stream: ProgressSource
   ) {
-    const { clock } = needs.store.options
+    const { clock } = deps.store.options
     this.#nextWrite = new DelayedTask(clock, () => void this.#write())
     this.#skippedCheck = new DelayedTask(clock, () => {
       for (const lease of stream.leases.values())
@@ -84,7 +84,7 @@ export class ProgressWriter {
 
   #scheduleWrite(): void {
     if (this.#writing !== undefined || this.#nextWrite.isStopped) return
-    const delayMs = this.#hasFailed ? RETRY_MS : this.needs.options.bufferMs
+    const delayMs = this.#hasFailed ? RETRY_MS : this.deps.options.bufferMs
     if (delayMs === 0) void this.#write()
     else this.#nextWrite.schedule(delayMs)
   }
@@ -102,10 +102,10 @@ export class ProgressWriter {
 
   async #propose(): Promise<void> {
     const { stream } = this
-    const { store, counts } = this.needs
+    const { store, counts } = this.deps
     const written = [...this.#pending]
     try {
-      await this.needs.propose({ kind: 'progress', id: stream.id, progress: this.pending })
+      await this.deps.propose({ kind: 'progress', id: stream.id, progress: this.pending })
       for (const [key, progress] of written)
         if (this.#pending.get(key) === progress) this.#pending.delete(key)
       this.#hasFailed = false

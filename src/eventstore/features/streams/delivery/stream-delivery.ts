@@ -4,12 +4,12 @@ import { encodeMessage, ServerError } from '../../../../wire/index.js'
 import { quote } from '../stream-errors.js'
 import { type StreamRecord, withProgress } from '../stream-record.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
-import { EventFeed, type EventFeedNeeds } from './event-feed.js'
+import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
-import { ProgressWriter, type ProgressWriterNeeds } from './progress-writer.js'
+import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
 
-export type StreamDeliveryNeeds = EventFeedNeeds &
-  ProgressWriterNeeds & {
+export type StreamDeliveryDeps = EventFeedDeps &
+  ProgressWriterDeps & {
     readonly counts: { opened: number; overdue: number }
     /** Called when a delivery has closed. */
     forget(id: string): void
@@ -34,14 +34,14 @@ export class StreamDelivery {
 
   /** No segment is leased during the first `waitMs`. */
   constructor(
-    private readonly needs: StreamDeliveryNeeds,
+    private readonly deps: StreamDeliveryDeps,
     record: StreamRecord,
     waitMs: number
   ) {
     this.id = record.id
-    this.clock = needs.store.options.clock
-    this.progress = new ProgressWriter(needs, this)
-    this.#feed = new EventFeed(needs, this, record)
+    this.clock = deps.store.options.clock
+    this.progress = new ProgressWriter(deps, this)
+    this.#feed = new EventFeed(deps, this, record)
     if (waitMs <= 0) return
     this.#initialDelay = this.clock.after(waitMs, () => {
       this.#initialDelay = undefined
@@ -54,7 +54,7 @@ export class StreamDelivery {
   }
 
   add(clientId: string, sink: ConsumerSink): Consumer {
-    const { clientsMax } = this.needs.options
+    const { clientsMax } = this.deps.options
     if (this.clients >= clientsMax)
       throw new ServerError(
         'AXONIQ-1900',
@@ -69,7 +69,7 @@ export class StreamDelivery {
   remove(consumer: Consumer, how: 'finished' | 'lost'): void {
     if (!this.#consumers.delete(consumer)) return
     consumer.isDisconnected = true
-    const { lostClientMs } = this.needs.options
+    const { lostClientMs } = this.deps.options
     for (const lease of this.leases.values()) {
       if (lease.consumer !== consumer) continue
       lease.revocationTimer?.cancel()
@@ -101,7 +101,7 @@ export class StreamDelivery {
     this.#isReconcilePending = true
     queueMicrotask(() => {
       this.#isReconcilePending = false
-      const record = this.needs.state.current.records.get(this.id)
+      const record = this.deps.state.current.records.get(this.id)
       if (!this.#isEnded && record !== undefined) this.#assign(record)
     })
   }
@@ -117,7 +117,7 @@ export class StreamDelivery {
   /** Closes all calls, either with an error, which makes clients reconnect, or with OK. */
   end(error?: ServerError): void {
     this.#isEnded = true
-    this.needs.forget(this.id)
+    this.deps.forget(this.id)
     this.#initialDelay?.cancel()
     this.#feed.stop()
     this.progress.stop()
@@ -149,12 +149,12 @@ export class StreamDelivery {
     const { generation, positions } = record
     if (this.#feed.record.generation !== generation) {
       this.#feed.stop()
-      this.#feed = new EventFeed(this.needs, this, record)
+      this.#feed = new EventFeed(this.deps, this, record)
     }
     for (const [segment, owner] of this.#owners.entries()) {
       if (owner === undefined || owner.isDisconnected || this.leases.has(segment)) continue
       this.leases.set(segment, new Lease(owner, { segment, generation, position: positions[segment]! }))
-      this.needs.counts.opened++
+      this.deps.counts.opened++
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
   }
@@ -162,7 +162,7 @@ export class StreamDelivery {
   #revoke(lease: Lease): void {
     if (lease.revocationTimer !== undefined) return
     const { segment, consumer } = lease
-    const { options, counts } = this.needs
+    const { options, counts } = this.deps
     lease.revocationTimer = this.clock.after(options.closeMs, () => {
       counts.overdue++
       consumer.leaseExpired(lease)

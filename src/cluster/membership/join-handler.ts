@@ -14,17 +14,17 @@ import {
   type RejoinResponse
 } from '../rpc/protocol.js'
 
-export interface AdmissionOptions extends ComponentOptions {
+export interface JoinHandlerOptions extends ComponentOptions {
   readonly changes: MetadataWriter
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
 }
 
 /** Handles requests to join the cluster. Any member can admit a node. */
-export class Admission {
+export class JoinHandler {
   readonly #refusals: RefusalLog
 
-  constructor(private readonly options: AdmissionOptions) {
+  constructor(private readonly options: JoinHandlerOptions) {
     this.#refusals = new RefusalLog(options.log, options.clock, "rejected a node's request to join")
   }
 
@@ -63,7 +63,7 @@ export class Admission {
 }
 
 /** Returns whether this node is itself still bootstrapping or joining a cluster automatically. */
-function isForming({ admin, formsByItself = false }: AdmissionOptions): boolean {
+function isForming({ admin, formsByItself = false }: JoinHandlerOptions): boolean {
   if (admin.metadata.initialised) return false
   const { isOpen, membershipState } = admin
   return !isOpen || membershipState?.kind === 'joining' || (formsByItself && membershipState === undefined)
@@ -71,7 +71,7 @@ function isForming({ admin, formsByItself = false }: AdmissionOptions): boolean 
 
 async function admit(
   { protocol, rulesMax = 1, node, contexts, cluster: callerCluster, isAutomatic }: JoinRequest,
-  options: AdmissionOptions
+  options: JoinHandlerOptions
 ): Promise<JoinResponse> {
   const { admin, changes, sequencer, clock } = options
   const { cluster, initialised } = admin.metadata

@@ -5,7 +5,7 @@ import type { ForwardingContext } from './forwarding-context.js'
 const RETRY_MS = 100
 
 /** Resolves the node that serves a call, and resolves it again after each rejection, for at most `waitForLeaderMs`. */
-export class NodeSearch {
+export class TargetResolver {
   /** The deadline for retries. Set the first time that a node rejects the call or none is found. */
   #deadlineMs: number | undefined
   /** A node that was resolved but not used yet. It is cached because each lookup advances the round-robin among replicas. */

@@ -7,7 +7,7 @@ import type { MetadataWriter } from '../routing/metadata-writer.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import { isSameNodeAddress, type RecoveryFile } from './recovery-file.js'
 
-export interface RelocationOptions extends ComponentOptions {
+export interface AddressRelocatorOptions extends ComponentOptions {
   readonly recoveryFile?: RecoveryFile | undefined
   readonly changes: MetadataWriter
   /** Called when the results of `addressOf` have changed. */
@@ -21,7 +21,7 @@ const POLLS_PER_ADDRESS = 5
  * Applies `recovery.json`. The file only says where to dial each node and never rewrites replicated state, so nodes with different files
  * cannot diverge. Once a node runs at its new address, it records the move in `_admin` like any other change.
  */
-export class Relocation {
+export class AddressRelocator {
   /** The new addresses, by member id. Empty once all of them have been recorded. */
   #addresses: ReadonlyMap<number, NodeAddress> = new Map()
   /** The members that are currently dialled at their old address, because they may not have moved yet. */
@@ -29,7 +29,7 @@ export class Relocation {
   #polls = 0
   #isSubmitting = false
 
-  constructor(private readonly options: RelocationOptions) {}
+  constructor(private readonly options: AddressRelocatorOptions) {}
 
   /** Whether this node runs at its new address while `_admin` still has the old one. */
   get isMoving(): boolean {

@@ -6,7 +6,7 @@ const CONTEXTS_PER_INTERVAL = 250
  * Periodically runs a task that visits every context. The period is `intervalMs` for up to 250 contexts and grows in proportion beyond
  * that, so that the task's CPU usage stays constant.
  */
-export function pollContexts(
+export function scheduleContextScan(
   clock: Clock,
   intervalMs: number,
   contexts: () => number,

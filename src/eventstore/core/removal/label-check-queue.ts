@@ -2,7 +2,7 @@
  * Checks the labels of reopened replicas in the background, one at a time. Labels almost always match, and reading them up front would
  * account for 10% of the startup time with many contexts. Holds at most one task per open replica.
  */
-export class LabelQueue {
+export class LabelCheckQueue {
   /** Queued tasks, by group. */
   readonly #waiting = new Map<number, () => Promise<void>>()
   #running: { readonly group: number; readonly done: Promise<void> } | undefined

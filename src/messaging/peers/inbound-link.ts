@@ -17,17 +17,17 @@ import { OfferedStreams } from './offered-streams.js'
 import type { PeerOptions } from './peer-options.js'
 import { RecordOutput } from './record-output.js'
 
-export interface OfferedHandlersPorts {
+export interface InboundLinkDeps {
   readonly options: PeerOptions
   readonly commands: CommandRouter
   readonly queries: QueryRouter
   readonly clients: ClientRegistry
   readonly admission: Admission
-  closed(offered: OfferedHandlers): void
+  closed(offered: InboundLink): void
 }
 
 /** An inbound link, over which another node uses the local handlers of one context. */
-export class OfferedHandlers implements StreamListener, ClientListener {
+export class InboundLink implements StreamListener, ClientListener {
   readonly #output: RecordOutput
   readonly #streams: OfferedStreams
   readonly #commands: OfferedCommandHandlers
@@ -38,9 +38,9 @@ export class OfferedHandlers implements StreamListener, ClientListener {
 
   constructor(
     private readonly call: StreamCall,
-    private readonly ports: OfferedHandlersPorts
+    private readonly deps: InboundLinkDeps
   ) {
-    const { options, commands, queries, clients, admission } = ports
+    const { options, commands, queries, clients, admission } = deps
     this.#output = new RecordOutput(call, options.unsentBytesMax)
     this.#streams = new OfferedStreams(this.#output, () => admission.isLeaving)
     this.#commands = new OfferedCommandHandlers(commands.context(call.context), this.#streams)
@@ -126,9 +126,9 @@ export class OfferedHandlers implements StreamListener, ClientListener {
   }
 
   #close(): void {
-    this.ports.clients.removeListener(this)
+    this.deps.clients.removeListener(this)
     this.#commands.close()
     this.#queries.close()
-    this.ports.closed(this)
+    this.deps.closed(this)
   }
 }

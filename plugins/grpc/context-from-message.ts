@@ -9,7 +9,7 @@ import {
 } from '../../src/wire/grpc/index.js'
 
 /** Wraps a method that has `contextOf`, deferring authorization, forwarding and `open` until the first message names the context. */
-export function withNamedContext(method: GrpcMethod, gate: ContextGate | undefined): GrpcMethod {
+export function withContextFromMessage(method: GrpcMethod, gate: ContextGate | undefined): GrpcMethod {
   if (method.kind === 'unary' || method.contextOf === undefined) return method
   return { ...method, anyContext: true, open: call => new NamedContextStream(method, call, gate) }
 }

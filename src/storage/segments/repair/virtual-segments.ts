@@ -32,14 +32,14 @@ const VIEWS_MAX = 64
  * Presents local records as a virtual segment file, for a member whose segment boundaries differ from this node's. Records are identical on
  * all replicas, so only the footer has to be computed, which requires reading and verifying the range once.
  */
-export class SegmentViews {
+export class VirtualSegments {
   readonly #views = lruCache<string, Promise<View>>(VIEWS_MAX)
 
   private constructor(private readonly files: ViewedFiles) {}
 
   /** Creates views over the files of a running replica. */
-  static of(segments: SegmentList, blocks: BlockReader, source: LocalRecordSource): SegmentViews {
-    return new SegmentViews({
+  static of(segments: SegmentList, blocks: BlockReader, source: LocalRecordSource): VirtualSegments {
+    return new VirtualSegments({
       fs: segments.active.fs,
       source,
       generation: () => segments.replacements,
@@ -53,8 +53,8 @@ export class SegmentViews {
   }
 
   /** Creates views over the event files in a directory, which is listed at the first read. */
-  static inDirectory(fs: FileSystem, directory: string, suffixes: readonly string[]): SegmentViews {
-    return new SegmentViews({
+  static inDirectory(fs: FileSystem, directory: string, suffixes: readonly string[]): VirtualSegments {
+    return new VirtualSegments({
       fs,
       source: LocalRecordSource.inDirectory(fs, directory, suffixes),
       generation: () => 0,

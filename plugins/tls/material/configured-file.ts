@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises'
 
 /** A file path and the property that configures it. Error messages mention both. */
-export interface NamedFile {
+export interface ConfiguredFile {
   readonly property: string
   readonly path: string
 }
@@ -11,13 +11,13 @@ const BYTES_MAX = 4 * 1024 * 1024
 
 /** Reports a file that cannot be used for TLS. The message gives the file, the property, the reason and the remedy. */
 export class UnusableFileError extends Error {
-  constructor({ path, property }: NamedFile, reason: string, remedy: string) {
+  constructor({ path, property }: ConfiguredFile, reason: string, remedy: string) {
     super(`${path} (${property}) ${reason}. ${remedy}`)
   }
 }
 
 /** Reads a file. Throws `UnusableFileError` if it is unreadable, empty, or larger than 4 MiB. */
-export async function readNamedFile(file: NamedFile): Promise<Buffer> {
+export async function readConfiguredFile(file: ConfiguredFile): Promise<Buffer> {
   try {
     const { size } = await stat(file.path)
     if (size > 0 && size <= BYTES_MAX) return await readFile(file.path)
@@ -29,7 +29,7 @@ export async function readNamedFile(file: NamedFile): Promise<Buffer> {
   }
 }
 
-function refusalOf({ code, message }: NodeJS.ErrnoException, { property }: NamedFile): [string, string] {
+function refusalOf({ code, message }: NodeJS.ErrnoException, { property }: ConfiguredFile): [string, string] {
   switch (code) {
     case 'ENOENT':
       return [

@@ -7,14 +7,14 @@ export interface EventReader {
 }
 
 /** An open stream that requested a token beyond the end of the store. */
-export interface ReaderAhead {
+export interface OutOfRangeReader {
   readonly reader: string
   readonly fromToken: number
   /** The store's last token when the stream was opened. */
   readonly lastToken: number
 }
 
-interface ReadersAheadNeeds {
+interface ReadersAheadDeps {
   readonly name: string
   readonly options: { readonly log: Logger }
   readonly readers: readonly EventReader[]
@@ -29,11 +29,11 @@ const READERS_MAX = 100
  * Detects projections that have seen more events than the store has, for example after a restore. They would otherwise wait silently and
  * skip new events.
  */
-export class ReadersAhead {
-  readonly #found = new WeakMap<EventReader, ReaderAhead>()
+export class OutOfRangeDetector {
+  readonly #found = new WeakMap<EventReader, OutOfRangeReader>()
   readonly #logged = new Set<string>()
 
-  constructor(private readonly store: ReadersAheadNeeds) {}
+  constructor(private readonly store: ReadersAheadDeps) {}
 
   /** Checks a newly opened stream, and logs a warning if it starts beyond the end of the store. Never rejects. */
   async check(stream: EventReader, fromToken: number): Promise<void> {
@@ -52,7 +52,7 @@ export class ReadersAhead {
     )
   }
 
-  list(): ReaderAhead[] {
+  list(): OutOfRangeReader[] {
     return this.store.readers.flatMap(stream => this.#found.get(stream) ?? []).slice(0, READERS_MAX)
   }
 }

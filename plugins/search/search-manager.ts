@@ -37,7 +37,7 @@ const SPARE_MS = 60_000
 const RESTARTS_PER_SECOND_MAX = 10
 
 /** Manages a node's searches: enforces the concurrency limits, assigns evaluators, and collects metrics. */
-export class Searches implements MetricsSource {
+export class SearchManager implements MetricsSource {
   readonly counts = { started: 0, refused: 0, failed: 0, events: 0, rows: 0, largestRowBytes: 0 }
   readonly #running = new Map<RunningSearch, Evaluator>()
   #spare: { readonly evaluator: Evaluator; readonly timer: Timer } | undefined
@@ -129,4 +129,4 @@ export class Searches implements MetricsSource {
   }
 }
 
-export const SearchesToken = token<Searches>('search/Searches@1')
+export const SearchManagerToken = token<SearchManager>('search/Searches@1')

@@ -19,7 +19,7 @@ import { RemoteQueryHandlers } from './remote-query-handlers.js'
 /** The path of the rpc that opens a link. All commands and queries between nodes travel over it. */
 export const HANDLER_LINK_PATH = '/myelin.Handlers/Use'
 
-export interface RemoteHandlersPorts {
+export interface OutboundLinkDeps {
   readonly options: PeerOptions
   readonly calls: NodeCalls
   readonly commands: CommandRouter
@@ -29,11 +29,11 @@ export interface RemoteHandlersPorts {
   /** Called when the other node has reported all its handlers. */
   ready(): void
   /** Called when the link has closed and its handlers have been removed. */
-  closed(remote: RemoteHandlers): void
+  closed(remote: OutboundLink): void
 }
 
 /** An outbound link, over which this node uses another node's handlers for one context. */
-export class RemoteHandlers implements NodeCallListener {
+export class OutboundLink implements NodeCallListener {
   readonly #call: OutgoingCall
   readonly #output: RecordOutput
   readonly #commands: RemoteCommandHandlers
@@ -43,9 +43,9 @@ export class RemoteHandlers implements NodeCallListener {
   constructor(
     readonly context: string,
     readonly node: string,
-    private readonly ports: RemoteHandlersPorts
+    private readonly deps: OutboundLinkDeps
   ) {
-    const { options, calls, commands, queries } = ports
+    const { options, calls, commands, queries } = deps
     const call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
     this.#call = call
     const out = {
@@ -109,7 +109,7 @@ export class RemoteHandlers implements NodeCallListener {
         break
       case RECORD_KINDS.withdrawn:
         this.#output.send(RECORD_KINDS.withdrawalAck)
-        this.ports.nodeLeaving(this.node)
+        this.deps.nodeLeaving(this.node)
         break
       case RECORD_KINDS.expected: {
         const { kind, name, remainingMs } = parseJsonBody<ExpectedJson>(record)
@@ -118,7 +118,7 @@ export class RemoteHandlers implements NodeCallListener {
         break
       }
       case RECORD_KINDS.ready:
-        this.ports.ready()
+        this.deps.ready()
         break
       default:
         if (!this.#commands.receive(record)) this.#queries.receive(record)
@@ -141,6 +141,6 @@ export class RemoteHandlers implements NodeCallListener {
     const broken = `the connection to ${this.node} is broken: ${reason}`
     this.#commands.close(broken)
     this.#queries.close(broken)
-    this.ports.closed(this)
+    this.deps.closed(this)
   }
 }

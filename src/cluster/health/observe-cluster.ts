@@ -5,20 +5,20 @@ import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
 import type {
-  ClusterFacts,
-  ContextFacts,
-  ForkFacts,
+  ClusterObservation,
+  ContextObservation,
+  ForkObservation,
   HttpEndpoint,
   MemberState,
-  SplitBrainFacts
-} from './facts.js'
+  SplitBrainObservation
+} from './observation.js'
 
 /** The local state from which the cluster facts are collected. */
 export interface HealthSources {
   /** This node's name in the metadata. */
   readonly node: string
   readonly notJoined: string | undefined
-  readonly split: SplitBrainFacts | undefined
+  readonly split: SplitBrainObservation | undefined
   readonly http: HttpEndpoint | undefined
   readonly nodes: readonly NodeInfo[]
   readonly contexts: readonly ContextRecord[]
@@ -29,7 +29,7 @@ export interface HealthSources {
 }
 
 /** Collects the input for the health report. It makes no remote calls, because the nodes continuously report to each other. */
-export function collectClusterFacts(sources: HealthSources): ClusterFacts {
+export function observeCluster(sources: HealthSources): ClusterObservation {
   const { node, notJoined, split, http, nodes, contexts, metadata, reports } = sources
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
@@ -53,7 +53,7 @@ export function collectClusterFacts(sources: HealthSources): ClusterFacts {
 }
 
 /** Returns `_admin` on a node that normally hides it, but only if its replicas have diverged, since this node's replica may be affected. */
-function hiddenAdmin(indexed: IndexedSources): ContextFacts[] {
+function hiddenAdmin(indexed: IndexedSources): ContextObservation[] {
   const { admin } = indexed.metadata
   if (indexed.contexts.some(({ group }) => group === admin.group)) return []
   const facts = collectContextFacts(admin, indexed)
@@ -66,7 +66,7 @@ interface IndexedSources extends HealthSources {
   readonly groupsOf: (node: string) => ReadonlyMap<number, GroupReport> | undefined
 }
 
-function collectContextFacts(record: ContextRecord, indexed: IndexedSources): ContextFacts {
+function collectContextFacts(record: ContextRecord, indexed: IndexedSources): ContextObservation {
   const { node: self, metadata, reports, membersOf, groupsOf, connected } = indexed
   const desired = metadata.groupOf(record).members
   const leader = reports.leaderOf(record.group) ?? null
@@ -110,7 +110,7 @@ function forkFacts(
   fork: Fork,
   group: number,
   { nodes, reports, groupsOf }: IndexedSources
-): ForkFacts[] {
+): ForkObservation[] {
   const { kind, peer, peerId, peerHead } = fork
   const groups = groupsOf(peer)
   const { member = peerId, term = peerHead.term } = groups?.get(group) ?? {}

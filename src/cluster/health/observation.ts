@@ -1,18 +1,18 @@
 import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
-import type { ContextFailure, CorruptionReport, PendingStore } from '../rpc/protocol.js'
+import type { ContextFailure, CorruptionReport, UnverifiedStore } from '../rpc/protocol.js'
 
 /** One node's view of its cluster. This is the only input to the health report. */
-export interface ClusterFacts {
+export interface ClusterObservation {
   /** The name of the observing node. */
   readonly node: string
   /** Why this node has not joined its cluster yet, if it is configured to join automatically. */
   readonly notJoined?: string | undefined
-  readonly split?: SplitBrainFacts | undefined
-  readonly nodes: readonly NodeFacts[]
-  readonly contexts: readonly ContextFacts[]
+  readonly split?: SplitBrainObservation | undefined
+  readonly nodes: readonly NodeObservation[]
+  readonly contexts: readonly ContextObservation[]
   /** The state of `_admin`, which determines the remedies that can work. On a node outside `_admin`, it is not listed in `contexts`. */
-  readonly admin?: ContextFacts | undefined
+  readonly admin?: ContextObservation | undefined
   readonly http?: HttpEndpoint | undefined
 }
 
@@ -24,7 +24,7 @@ export interface HttpEndpoint {
 }
 
 /** A split brain: two clusters that both claim the same node. */
-export interface SplitBrainFacts {
+export interface SplitBrainObservation {
   /** The nodes known to be in the other cluster. May be empty after a restart. */
   readonly rivals: readonly string[]
   /** The nodes that one cluster lists as members but that belong to the other. */
@@ -34,7 +34,7 @@ export interface SplitBrainFacts {
 }
 
 /** The observed state of a node. */
-export interface NodeFacts extends NodeInfo {
+export interface NodeObservation extends NodeInfo {
   /** Whether the node is running but is not in a cluster, which means that it has lost its data. */
   readonly isEmpty: boolean
   readonly failing?: readonly ContextFailure[]
@@ -43,7 +43,7 @@ export interface NodeFacts extends NodeInfo {
 }
 
 /** The observed state of a context and its members. */
-export interface ContextFacts {
+export interface ContextObservation {
   readonly context: string
   /** The name of the leader's node, or null if there is no leader. */
   readonly leader: string | null
@@ -56,26 +56,26 @@ export interface ContextFacts {
   /** Why deletion by age is suspended, and what to do about it. */
   readonly deletionSuspended?: string | undefined
   /** The desired members, plus the primaries that are still being removed. */
-  readonly members: readonly MemberFacts[]
+  readonly members: readonly MemberObservation[]
   /** The forks reported by any node, including nodes that only replicate `_admin`. */
-  readonly forks?: readonly ForkFacts[]
+  readonly forks?: readonly ForkObservation[]
   /** The replicas whose applied state has diverged from the leader's, and the log index at which each noticed. */
   readonly differingStates?: readonly { readonly node: string; readonly index: number }[]
 }
 
 /** A fork in a context's history, as reported by `node`. */
-export interface ForkFacts extends Fork {
+export interface ForkObservation extends Fork {
   readonly node: string
   /** Whether the peer has since been removed, wiped or restored, so that the fork may no longer exist. */
   readonly isOutdated: boolean
 }
 
 /** The observed state of one member of a context. */
-export interface MemberFacts {
+export interface MemberObservation {
   readonly node: string
   readonly role: string
   readonly state: MemberState
-  readonly held?: PendingStore | undefined
+  readonly held?: UnverifiedStore | undefined
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean

@@ -12,7 +12,7 @@ export interface ApplyTask {
   apply(untilMs: number): boolean
 }
 
-export interface LoopOptions {
+export interface GroupSchedulerOptions {
   readonly runtime: Runtime
   readonly now: () => number
   readonly sliceMs: number
@@ -30,14 +30,14 @@ const GROUPS_PER_SLICE = 64
  * Schedules the groups that have work, round-robin. Work that arrives while the loop is idle is handled in the same event loop iteration. A
  * run that exhausts its time budget yields to the event loop, so that sockets are read in between.
  */
-export class Loop {
+export class GroupScheduler {
   yields = 0
   #dirty = new Set<StepTask>()
   #applying = new Set<ApplyTask>()
   #isScheduled = false
   #isRunning = false
 
-  constructor(private readonly options: LoopOptions) {}
+  constructor(private readonly options: GroupSchedulerOptions) {}
 
   get isIdle(): boolean {
     return this.#dirty.size === 0 && this.#applying.size === 0

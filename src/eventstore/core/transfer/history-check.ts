@@ -18,7 +18,7 @@ import type { SegmentStaging } from './segment-staging.js'
  *
  * The check passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
  */
-export async function requireContinuation(
+export async function requireSameHistory(
   { options, segments }: ContextState,
   flushed: readonly SegmentSummary[],
   staging: SegmentStaging
