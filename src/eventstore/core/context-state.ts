@@ -215,7 +215,7 @@ export class ContextState implements StateServices {
 
   async #openFeatures(saved: SavedFeatures): Promise<void> {
     for (const feature of this.features.all) {
-      const state = await feature.open(this, saved[feature.name], this.#states.needsOf(feature))
+      const state = await feature.open(this, saved[feature.name], this.#states.depsOf(feature))
       this.#states.add(feature, state)
       this.#opened.push(state)
       for (const kind of Object.values(feature.entryKinds)) this.#byEntryKind[kind] = state

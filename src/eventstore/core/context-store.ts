@@ -47,7 +47,7 @@ export class ContextStore implements ApiServices {
     this.#apis = state.features.instances()
     for (const feature of state.features.all) {
       const own = new LiveStateView(this.#state, context => context.stateOf(feature))
-      this.#apis.add(feature, feature.serve(this, own, this.#apis.needsOf(feature)))
+      this.#apis.add(feature, feature.serve(this, own, this.#apis.depsOf(feature)))
     }
   }
 

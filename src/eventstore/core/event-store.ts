@@ -123,7 +123,7 @@ export class EventStore {
     })
     this.erasure = new ResidueEraser({ ...deps, checkpointer, isCopying: () => this.#isCopying })
     this.removal = new ContextRemoval({
-      deps,
+      core: deps,
       checkpointer,
       files: this.files,
       erasure: this.erasure,

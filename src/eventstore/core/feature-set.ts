@@ -113,7 +113,7 @@ export class FeatureInstances<T> {
   }
 
   /** Returns a feature's `deps` object. It is filled in as instances are added, so features can depend on each other. */
-  needsOf(feature: Feature): unknown {
+  depsOf(feature: Feature): unknown {
     return this.#deps[this.wired.findIndex(one => one.feature === feature)]
   }
 

@@ -26,7 +26,7 @@ import type { ContextCheckpoint } from './state-schema.js'
  * replicated and is replaced by a state transfer, and an `Api`, which lives as long as the context is open.
  *
  * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateDeps` and `ApiDeps` declare what the two objects
- * require from the states and APIs of other features, plus their `options`; see `wire`.
+ * require from the states and APIs of other features, plus their `options`; see `wireFeature`.
  */
 export interface Feature<
   State = FeatureState<unknown>,

@@ -12,7 +12,7 @@ import type { ResidueEraser } from './residue-eraser.js'
 
 /** The event store services that `ContextRemoval` depends on. */
 export interface ContextRemovalDeps {
-  readonly deps: CoreDeps
+  readonly core: CoreDeps
   readonly checkpointer: Checkpointer
   readonly files: ReplicaFiles
   readonly erasure: ResidueEraser
@@ -20,7 +20,7 @@ export interface ContextRemovalDeps {
   readonly purger: KeySpacePurger
   running(definition: ContextDefinition): RunningContext | undefined
   hasState(group: number): boolean
-  /** Opens a context with the given ports, without serving it to clients. */
+  /** Opens a context with the given dependencies, without serving it to clients. */
   openContext(definition: ContextDefinition, deps: CoreDeps): Promise<RunningContext>
   closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void>
 }
@@ -44,8 +44,8 @@ export class ContextRemoval {
     await this.#halt(definition)
     await this.deps.files.requireMounted(definition)
     if (this.deps.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
-    const { checkpointer, deps, files } = this.deps
-    await writePreservedStore(definition, { ...deps, ...(await files.locate(definition)), checkpointer })
+    const { checkpointer, core, files } = this.deps
+    await writePreservedStore(definition, { ...core, ...(await files.locate(definition)), checkpointer })
     await this.#remove(definition, () => files.keepPreserved(definition))
   }
 
@@ -75,14 +75,14 @@ export class ContextRemoval {
    */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
-    const { deps, unavailable, checkpointer } = this.deps
-    const { recoveredLog } = deps.sequencer
+    const { core, unavailable, checkpointer } = this.deps
+    const { recoveredLog } = core.sequencer
     if (recoveredLog === undefined) return
     if (unavailable.is('corrupt', definition) || checkpointer.isBeingRemoved(group)) return
     if (recoveredLog.lastIndex(group) <= (checkpointer.newest(group)?.position.index ?? 0)) return
     try {
       const sequencer = replayOnlySequencer(recoveredLog, upTo)
-      const open = await this.deps.openContext(definition, { ...deps, sequencer })
+      const open = await this.deps.openContext(definition, { ...core, sequencer })
       await open.state.syncEvents().finally(() => open.close())
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
@@ -101,7 +101,7 @@ export class ContextRemoval {
   /** Stops a context permanently. It is checkpointed first, so that its log does not pin journal files if the removal fails. */
   async #halt(definition: ContextDefinition): Promise<void> {
     const { group } = definition
-    const { sequencer } = this.deps.deps
+    const { sequencer } = this.deps.core
     const open = this.deps.running(definition)
     open?.store.closeStreams()
     if (open !== undefined) await this.deps.checkpointer.advanceTo(group, sequencer.applied(group).index)
@@ -111,7 +111,7 @@ export class ContextRemoval {
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
-    const { sequencer } = this.deps.deps
+    const { sequencer } = this.deps.core
     // Erase the residue even if the context still exists elsewhere. It may be deleted later, while this node is not in the cluster and
     // cannot be notified.
     await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
@@ -127,7 +127,7 @@ export class ContextRemoval {
     { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
     disposeOfFiles: () => Promise<void>
   ): Promise<void> {
-    const { sequencer } = this.deps.deps
+    const { sequencer } = this.deps.core
     // Without this marker, a restart after a crash would find a state whose log is missing.
     if (this.deps.hasState(group)) await this.deps.checkpointer.beginRemoval(group)
     sequencer.remove(group)
