@@ -7,7 +7,6 @@ import {
   type Timer
 } from '../../src/kernel/index.js'
 import {
-  type CallLimits,
   type Hello,
   type PeerAddress,
   type PeerHandshake,
@@ -50,7 +49,6 @@ export interface PeerNetworkOptions {
   readonly queueBytesMax?: number
   /** Maximum size of a message, which may arrive in fragments. */
   readonly messageBytesMax?: number
-  readonly callLimits?: Partial<CallLimits>
   /** The internal token and, during rotation, the previous one. Empty if access control is disabled. */
   readonly tokens?: readonly string[]
   readonly openSocket?: ConnectionOptions['openSocket']
@@ -101,10 +99,9 @@ export class PeerNetwork implements PeerLink {
     const onChange = (node: string) => this.#update(node)
     const shared = { ...this.#options, identity: this.#identity, addressOf, onChange }
     this.transport = new PeerTransport(shared)
-    const limits = { messageBytesMax: this.#options.messageBytesMax, ...options.callLimits }
-    this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts(), limits })
+    this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts() })
     const receiver = () => this.transport.receiver
-    this.#lanes = new InboundLanes({ ...shared, methods: this.methods, limits, receiver })
+    this.#lanes = new InboundLanes({ ...shared, methods: this.methods, receiver })
     this.#listener = new PeerListener({
       ...this.#options,
       identity: this.#identity,

@@ -58,10 +58,6 @@ function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
     case 'ERR_SSL_PACKET_LENGTH_TOO_LONG':
       return `${address} does not use TLS. Set axoniq.axonserver.ssl.enabled to the same value on all nodes`
-    case 'ECONNREFUSED':
-    case 'ENOTFOUND':
-    case 'ETIMEDOUT':
-      return undefined
     default:
       return code.startsWith('ERR_SSL') || code === 'EPROTO' || message.includes('secure TLS connection')
         ? `TLS connection to ${address} failed: ${message}`

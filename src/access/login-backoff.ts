@@ -22,12 +22,6 @@ export class LoginBackoff {
     this.#failures = lruCache(KEYS_MAX, { clock, ttlMs: FAILURE_TTL_MS })
   }
 
-  /** Number of keys with recent failures. */
-  get size(): number {
-    this.#failures.purgeStale()
-    return this.#failures.size
-  }
-
   /** Returns the time until the key may try again, or 0 if it may try now. */
   waitMs(key: string): number {
     const failures = this.#failures.peek(key)

@@ -24,12 +24,6 @@ export class NetworkBackoff {
     this.#networks = lruCache(NETWORKS_MAX, { clock, ttlMs: FAILURE_TTL_MS })
   }
 
-  /** Number of networks with recent failures. */
-  get size(): number {
-    this.#networks.purgeStale()
-    return this.#networks.size
-  }
-
   /**
    * Returns the time until the network may try this name, or 0 if it may try now. For a name that has already failed, every failure
    * restarts the delay; for other names, only the failure of a new name does.

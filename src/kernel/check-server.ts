@@ -41,12 +41,12 @@ async function trySelectPlugins(options: Omit<LoadOptions, 'declarations'>): Pro
 
 async function runPluginChecks(plugins: readonly Plugin[], options: LoadOptions): Promise<Findings> {
   const checks = plugins.flatMap(({ check }) => check ?? [])
-  const { settings } = checks.length === 0 ? {} : readConfiguration(options)
+  if (checks.length === 0) return { problems: [], warnings: [], notes: [] }
+  const { settings } = readConfiguration(options)
   const context: CheckContext = {
     isProvided: service => plugins.some(({ provides }) => provides?.includes(service))
   }
-  const results =
-    settings === undefined ? [] : await Promise.all(checks.map(check => check(settings, context)))
+  const results = await Promise.all(checks.map(check => check(settings, context)))
   return {
     // Deduplicated, because several plugins may report the same problem for their ports.
     problems: [...new Set(results.flatMap(({ problems }) => problems))],

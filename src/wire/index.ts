@@ -92,6 +92,7 @@ export {
   readTypedMap,
   type TypedValue
 } from './scan/typed-values.js'
+export { writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
 export { type PortTls, resolvePortTls, Tls, type TlsPort, tlsEnabledBy } from './tls.js'

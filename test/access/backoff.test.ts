@@ -24,11 +24,15 @@ t.test('doubles the delay with each further failure', async t => {
 t.test('tracks at most 10,000 keys, and expires them', async t => {
   const clock = new ManualClock()
   const attempts = new LoginBackoff(clock)
-  for (let i = 0; i < 10_100; i++) attempts.failed(`from ${i}`)
-  t.equal(attempts.size, 10_000)
+  for (const key of ['oldest', 'next']) for (let i = 0; i < 6; i++) attempts.failed(key)
+  const waits = () => [attempts.waitMs('oldest'), attempts.waitMs('next')]
+  for (let i = 0; i < 9_998; i++) attempts.failed(`from ${i}`)
+  t.same(waits(), [1000, 1000])
+  attempts.failed('one too many')
+  t.same(waits(), [0, 1000])
   clock.advance(16 * 60_000)
-  attempts.failed('from last')
-  t.equal(attempts.size, 1)
+  attempts.failed('next')
+  t.equal(attempts.waitMs('next'), 0, 'its earlier failures have expired')
 })
 
 t.test('names that fail repeatedly share one backoff, which does not delay other names', async t => {
@@ -43,9 +47,18 @@ t.test('names that fail repeatedly share one backoff, which does not delay other
   t.same([names.waitMs('proxy', 'user-18'), names.waitMs('proxy', 'bob')], [60_000, 0])
   for (let i = 0; i < 20; i++) names.succeeded('proxy', `user-${i}`)
   t.equal(names.waitMs('proxy', 'user-18'), 0, 'names that later log in successfully no longer count')
-  for (let i = 0; i < 10_100; i++) names.failed(`network ${i}`, 'ann')
-  t.equal(names.size, 10_000)
+})
+
+t.test('tracks at most 10,000 networks, and expires them', async t => {
+  const clock = new ManualClock()
+  const names = new NetworkBackoff(clock)
+  for (const network of ['oldest', 'next']) for (let i = 0; i < 6; i++) names.failed(network, `user-${i}`)
+  const waits = () => [names.waitMs('oldest', 'ann'), names.waitMs('next', 'ann')]
+  for (let i = 0; i < 9_998; i++) names.failed(`network ${i}`, 'ann')
+  t.same(waits(), [1000, 1000])
+  names.failed('one too many', 'ann')
+  t.same(waits(), [0, 1000])
   clock.advance(16 * 60_000)
-  names.failed('last', 'ann')
-  t.equal(names.size, 1)
+  names.failed('next', 'ann')
+  t.equal(names.waitMs('next', 'ann'), 0, 'its earlier failures have expired')
 })

@@ -29,7 +29,7 @@ export class GrpcJsTransport implements Transport {
     })
     for (const [path, { method }] of methods.paths) {
       const type = method.kind === 'bidiStream' ? 'bidi' : method.kind
-      this.#server.register(path, neverCalled, identity, identity, type)
+      this.#server.register(path, neverCalled, neverCalled, neverCalled, type)
     }
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure())
     this.#sessions = new SessionWatchdog(getHttp2Server(this.#server), options.sessionCheckMs)
@@ -57,11 +57,7 @@ export class GrpcJsTransport implements Transport {
   }
 }
 
-function identity(bytes: Buffer): Buffer {
-  return bytes
-}
-
-/** grpc-js requires a handler for each path, but the interceptor takes over every call first. */
+/** grpc-js requires a handler and two codecs for each path, but the interceptor takes over every call first. */
 function neverCalled(): never {
   throw new Error('The interceptor did not take over the call')
 }

@@ -1,7 +1,6 @@
 import { formatAddress } from '../../../src/kernel/index.js'
 import {
   type CallCounters,
-  type CallLimits,
   Lane,
   type NodeCallListener,
   type NodeCallRequest,
@@ -16,7 +15,7 @@ import { CallLane, type CallLaneOptions } from './call-lane.js'
 import { type CallStats, callStats } from './call-stats.js'
 
 export interface PeerCallsOptions extends OutboundOptions {
-  readonly limits: Partial<CallLimits>
+  readonly messageBytesMax: number
 }
 
 interface PeerLanes {
@@ -139,9 +138,9 @@ export class PeerCalls implements NodeCalls {
     node: string,
     destination: Pick<CallLaneOptions, 'target' | 'address' | 'retryMsMax' | 'onChange'>
   ): PeerLanes {
-    const { limits, log } = this.options
+    const { messageBytesMax, log } = this.options
     const counters = { calls: 0, failed: 0 }
-    const calls = { ...limits, node, log, counters }
+    const calls = { messageBytesMax, node, log, counters }
     const createLane = (lane: Lane) => new CallLane({ ...this.options, ...destination, lane, calls })
     return { messages: createLane(Lane.messages), data: createLane(Lane.data), counters }
   }

@@ -2,7 +2,6 @@ import type { TransportReceiver } from '../../../src/consensus/index.js'
 import type { Clock, Logger } from '../../../src/kernel/index.js'
 import {
   type CallCounters,
-  type CallLimits,
   encodeGone,
   type Hello,
   Lane,
@@ -21,7 +20,6 @@ export interface InboundLanesOptions extends InboundRaftLaneOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly methods: ServedMethods
-  readonly limits: Partial<CallLimits>
   /** A call connection is closed if the caller sends nothing for this long. */
   readonly silentMsMax: number
 }
@@ -49,7 +47,7 @@ export class InboundLanes {
   }
 
   #serveCalls(node: string, frames: FrameSocket): LaneHandler {
-    const options = { ...this.options, ...this.options.limits, node, counters: this.#counters }
+    const options = { ...this.options, node, counters: this.#counters }
     const lane = new InboundCallLane(frames, options, closed => this.#calls.delete(closed))
     this.#calls.add(lane)
     return lane

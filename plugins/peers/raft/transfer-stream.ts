@@ -25,8 +25,8 @@ export class TransferStream implements PeerStream {
   #isPaused = false
   /** Serializes writes in call order. */
   readonly #writes = new Mutex()
-  #writer: (() => void) | undefined
-  #reader: (() => void) | undefined
+  #wakeWriter: (() => void) | undefined
+  #wakeReader: (() => void) | undefined
 
   /** `onClosed` runs once, when the stream has completed or failed. */
   constructor(private readonly onClosed: () => void) {}
@@ -64,7 +64,7 @@ export class TransferStream implements PeerStream {
         yield chunk
       } else if (this.#failure !== undefined) throw this.#failure
       else if (this.#hasRemoteEnded) return
-      else await new Promise<void>(resolve => (this.#reader = resolve))
+      else await new Promise<void>(resolve => (this.#wakeReader = resolve))
     }
   }
 
@@ -81,20 +81,20 @@ export class TransferStream implements PeerStream {
       this.#hasRemoteEnded = true
       this.#closeIfDone()
     }
-    this.#wakeReader()
+    this.#wakeReader?.()
   }
 
   onDrain(): void {
     this.#isBackpressured = false
-    this.#wakeWriter()
+    this.#wakeWriter?.()
   }
 
   abort(error: Error): void {
     if (this.#failure !== undefined || (this.#hasSentEnd && this.#hasRemoteEnded)) return
     this.#failure = error
     this.#abortLink?.(error)
-    this.#wakeWriter()
-    this.#wakeReader()
+    this.#wakeWriter?.()
+    this.#wakeReader?.()
     this.onClosed()
   }
 
@@ -104,21 +104,9 @@ export class TransferStream implements PeerStream {
 
   async #send(frame: Buffer): Promise<void> {
     if (this.#isBackpressured && this.#failure === undefined)
-      await new Promise<void>(resolve => (this.#writer = resolve))
+      await new Promise<void>(resolve => (this.#wakeWriter = resolve))
     if (this.#failure !== undefined) throw this.#failure
     this.#isBackpressured = !this.#link!.write(frame)
-  }
-
-  #wakeWriter(): void {
-    const wake = this.#writer
-    this.#writer = undefined
-    wake?.()
-  }
-
-  #wakeReader(): void {
-    const wake = this.#reader
-    this.#reader = undefined
-    wake?.()
   }
 
   #onConsumed(bytes: number): void {

@@ -121,7 +121,7 @@ export class ReconnectingConnection {
     const connection = new PeerConnection(address, options, {
       onFrame: frame => this.#onFrame(frame),
       onDrain: () => this.events.onDrain(),
-      onLost: (kind, reason) => this.#onLost(connection, kind, reason)
+      onLost: (kind, reason) => this.#onLost(kind, reason)
     })
     this.#connection = connection
     connection.startHandshake(identity, { lane, target, targetIncarnation: address.incarnation })
@@ -141,8 +141,7 @@ export class ReconnectingConnection {
     this.events.onOpen(decodeWelcome(frame.body))
   }
 
-  #onLost(connection: PeerConnection, kind: DisconnectKind, reason: string | undefined): void {
-    if (connection !== this.#connection) return
+  #onLost(kind: DisconnectKind, reason: string | undefined): void {
     this.#connection = undefined
     if (this.#state === 'closed') return
     const wasOpen = this.#state === 'open'

@@ -17,19 +17,16 @@ export async function openKeyStore(file: KeyStoreFile, content: Buffer): Promise
   // Imported lazily: loading takes 20 ms, and most servers use no PKCS#12 file.
   const { default: forge } = await import('node-forge')
   const store = open(forge, file, content)
-  const { key, keyId } = chooseKey(forge, store, file)
+  const key = chooseKey(forge, store, file)
   const certificates = bagsOf(store, forge.pki.oids.certBag!).map(bag => certificateOf(forge, bag, file))
-  const own =
-    certificates.find(({ certificate }) => certificate.checkPrivateKey(key)) ??
-    certificates.find(({ localKeyId }) => localKeyId !== undefined && localKeyId === keyId)
+  const own = certificates.find(certificate => certificate.checkPrivateKey(key))
   if (own === undefined)
     throw new UnusableFileError(
       file,
       'contains no certificate that matches its key',
       'Recreate it with: openssl pkcs12 -export -inkey KEY -in CERTIFICATE -certfile CA -out FILE'
     )
-  const all = certificates.map(({ certificate }) => certificate)
-  return { key, chain: issuersOf(own.certificate, all) }
+  return { key, chain: issuersOf(own, certificates) }
 }
 
 function open(forge: Forge, file: KeyStoreFile, content: Buffer): pkcs12.Pkcs12Pfx {
@@ -52,11 +49,7 @@ function open(forge: Forge, file: KeyStoreFile, content: Buffer): pkcs12.Pkcs12P
   }
 }
 
-function chooseKey(
-  forge: Forge,
-  store: pkcs12.Pkcs12Pfx,
-  file: KeyStoreFile
-): { key: KeyObject; keyId: string | undefined } {
+function chooseKey(forge: Forge, store: pkcs12.Pkcs12Pfx, file: KeyStoreFile): KeyObject {
   const { pkcs8ShroudedKeyBag, keyBag } = forge.pki.oids
   const keys = [...bagsOf(store, pkcs8ShroudedKeyBag!), ...bagsOf(store, keyBag!)]
   const aliases = keys.map(bag => bag.attributes?.friendlyName?.[0] as string | undefined)
@@ -71,7 +64,7 @@ function chooseKey(
       alias === undefined ? 'contains no private key' : `contains no private key named ${alias}`,
       `Check server.ssl.key-alias; available aliases: ${aliases.map(name => name ?? '(unnamed key)').join(', ') || 'none'}`
     )
-  return { key: keyOf(forge, bag), keyId: bag.attributes?.localKeyId?.[0] as string | undefined }
+  return keyOf(forge, bag)
 }
 
 /** node-forge returns keys that it cannot parse, such as EC keys, as raw ASN.1. */
@@ -84,12 +77,10 @@ function keyOf({ asn1, pki }: Forge, { key, asn1: found }: pkcs12.Bag): KeyObjec
   })
 }
 
-function certificateOf({ asn1, pki }: Forge, bag: pkcs12.Bag, file: KeyStoreFile) {
+function certificateOf({ asn1, pki }: Forge, bag: pkcs12.Bag, file: KeyStoreFile): X509Certificate {
   const found = bag.cert ? pki.certificateToAsn1(bag.cert) : bag.asn1
-  const localKeyId = bag.attributes?.localKeyId?.[0] as string | undefined
   try {
-    const der = Buffer.from(asn1.toDer(found).getBytes(), 'binary')
-    return { certificate: new X509Certificate(der), localKeyId }
+    return new X509Certificate(Buffer.from(asn1.toDer(found).getBytes(), 'binary'))
   } catch (error) {
     throw new UnusableFileError(
       file,

@@ -103,7 +103,6 @@ function interpret(
       ...validation.problems
     ],
     warnings: [
-      ...sources.flatMap(({ warnings = [] }) => warnings),
       ...resolved.warnings,
       ...findMangledPaths(resolved.set.values()),
       ...unknown.warnings,

@@ -56,12 +56,7 @@ export function resolveList(
   env: NodeJS.ProcessEnv,
   entry?: MatchedEntry
 ): readonly string[] {
-  const last: ConfigurationSource = {
-    entries: [],
-    unknown: [],
-    problems: [],
-    matched: entry === undefined ? [] : [entry]
-  }
+  const last: ConfigurationSource = { unknown: [], problems: [], matched: entry === undefined ? [] : [entry] }
   return toList(resolveValues([...sources, last], index, env).set.get(name)?.value ?? [])
 }
 
@@ -71,12 +66,7 @@ export function toList(value: string | readonly string[]): readonly string[] {
 
 /** Returns the entries with unknown keys, which placeholders may still refer to. */
 function freeKeys(sources: readonly ConfigurationSource[]): Map<string, RawEntry> {
-  const keys = new Map<string, RawEntry>()
-  for (const source of sources) {
-    const unknown = new Set(source.unknown)
-    for (const entry of source.entries) if (unknown.has(entry)) keys.set(normalizeKey(entry.key), entry)
-  }
-  return keys
+  return new Map(sources.flatMap(({ unknown }) => unknown).map(entry => [normalizeKey(entry.key), entry]))
 }
 
 class Resolution implements PlaceholderResolver {

@@ -4,14 +4,11 @@ import type { NodeCallListener, OutgoingCall } from '../node-calls.js'
 
 /** A call that could not be opened. As with any call, its listener is notified asynchronously, unless it is cancelled first. */
 export class RejectedCall implements OutgoingCall {
-  #listener: NodeCallListener | undefined
+  #isCancelled = false
 
   constructor(listener: NodeCallListener, error: ServerError, clock: Clock = systemClock) {
-    this.#listener = listener
     clock.defer(() => {
-      const waiting = this.#listener
-      this.#listener = undefined
-      waiting?.onFail(error, true)
+      if (!this.#isCancelled) listener.onFail(error, true)
     })
   }
 
@@ -22,7 +19,7 @@ export class RejectedCall implements OutgoingCall {
   end(): void {}
 
   cancel(): void {
-    this.#listener = undefined
+    this.#isCancelled = true
   }
 
   pause(): void {}

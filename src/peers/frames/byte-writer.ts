@@ -1,3 +1,6 @@
+import assert from 'node:assert'
+import { writeVarint } from '../../wire/index.js'
+
 const VARINT_BYTES_MAX = 8
 /** With `gathers`, buffers of at least this size are referenced instead of copied. */
 const GATHER_BYTES_MIN = 64 * 1024
@@ -40,19 +43,7 @@ export class ByteWriter {
     if (!Number.isSafeInteger(value) || value < 0)
       throw new RangeError(`${value} cannot be encoded as a varint`)
     this.#reserve(VARINT_BYTES_MAX)
-    const bytes = this.#bytes
-    let at = this.#length
-    let rest = value
-    while (rest > 0x7fffffff) {
-      bytes[at++] = (rest % 128) | 0x80
-      rest = Math.floor(rest / 128)
-    }
-    while (rest > 0x7f) {
-      bytes[at++] = (rest & 0x7f) | 0x80
-      rest >>>= 7
-    }
-    bytes[at++] = rest
-    this.#length = at
+    this.#length = writeVarint(this.#bytes, value, this.#length)
   }
 
   bytes(value: Buffer): void {
@@ -95,7 +86,7 @@ export class ByteWriter {
   }
 
   finishBuffers(): readonly Buffer[] {
-    if (this.#buffers === undefined) return [this.finish()]
+    assert(this.#buffers !== undefined, 'the writer was created without `gathers`')
     this.#endSlice(this.#buffers)
     return this.#buffers
   }

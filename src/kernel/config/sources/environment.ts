@@ -49,10 +49,9 @@ export function parseJson(json: string, where: string): RawEntry[] {
   try {
     tree = JSON.parse(json)
   } catch {
-    throw new ConfigurationError([`${where}: expected a JSON object, such as {"server":{"port":8024}}.`])
+    // Reported below. The parser's message is omitted, because it may quote secrets.
   }
-  if (typeof tree !== 'object' || tree === null || Array.isArray(tree)) {
+  if (typeof tree !== 'object' || tree === null || Array.isArray(tree))
     throw new ConfigurationError([`${where}: expected a JSON object, such as {"server":{"port":8024}}.`])
-  }
   return flattenTree(tree, () => where)
 }

@@ -40,7 +40,7 @@ export function gatherSources(inputs: ConfigurationInputs, index: PropertyIndex)
     ...unusedNames(sources, search),
     ...lateProfiles(sources, profiles, index, env)
   ]
-  return [...sources, { entries: [], matched: [], unknown: [], problems }]
+  return [...sources, { matched: [], unknown: [], problems }]
 }
 
 const LOCATION = 'spring.config.location'
@@ -84,10 +84,10 @@ interface NonFileSources {
 
 function readNonFileSources({ argv, env }: ConfigurationInputs, index: PropertyIndex): NonFileSources {
   const written = parseArguments(argv)
-  const system = matchFileEntries([...parseJavaOptions(env), ...written.system], index)
+  const system = [...parseJavaOptions(env), ...written.system]
   const options = matchFileEntries(written.options, index)
-  const json = matchFileEntries(jsonEntries([...system.entries, ...options.entries], env), index)
-  return { all: [readEnvironment(env, index), system, json, options], options }
+  const json = matchFileEntries(jsonEntries([...system, ...written.options], env), index)
+  return { all: [readEnvironment(env, index), matchFileEntries(system, index), json, options], options }
 }
 
 function jsonEntries(entries: readonly RawEntry[], env: NodeJS.ProcessEnv): RawEntry[] {

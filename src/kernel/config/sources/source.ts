@@ -11,13 +11,11 @@ export interface RawEntry {
 
 /** The entries of one configuration source, matched against the property table. */
 export interface ConfigurationSource {
-  readonly entries: readonly RawEntry[]
   readonly unknown: readonly RawEntry[]
   /** Unknown environment variables that may belong to other programs. They matter only if they look like security settings. */
   readonly foreign?: readonly RawEntry[]
   readonly matched: readonly MatchedEntry[]
   readonly problems: readonly string[]
-  readonly warnings?: readonly string[]
 }
 
 export interface MatchedEntry {
@@ -48,7 +46,7 @@ export function matchEntries(entries: readonly RawEntry[], find: Finder): Config
   }
   for (const [id, list] of lists)
     matched.set(id, { ...list, value: list.value.filter(item => item !== undefined) })
-  return { entries, matched: [...matched.values()], unknown, problems }
+  return { matched: [...matched.values()], unknown, problems }
 }
 
 export function matchFileEntries(entries: readonly RawEntry[], index: PropertyIndex): ConfigurationSource {
