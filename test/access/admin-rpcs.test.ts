@@ -1,11 +1,14 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
 import {
+  ApplicationId,
+  ApplicationOverview,
   ApplicationRoles,
   AuthenticateUserRequest,
   ConnectedApplicationOverview,
   ContextId,
   Token,
+  UserOverview,
   UserRoles
 } from '../../src/wire/generated/admin.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
@@ -59,6 +62,16 @@ t.test(
     t.same((await application('configured')).applicationRole, [{ role: 'ADMIN', context: 'default' }])
     for (const token of ['', 'unknown'])
       await t.rejects(application(token), { code: status.PERMISSION_DENIED })
+
+    const shop = await ask(
+      'admin.ApplicationAdminService/GetApplication',
+      encodeMessage(ApplicationId, { applicationName: 'shop' })
+    )
+    t.same(decodeMessage(ApplicationOverview, shop).rolesPerContext, [
+      { context: 'default', roles: ['MONITOR'] }
+    ])
+    const users = await ask('admin.UserAdminService/GetUsers', Buffer.alloc(0))
+    t.same(decodeMessage(UserOverview, users), { userName: 'user', enabled: true, userRoles: monitor })
 
     t.match(String(await ask('license.LicenseService/GetLicense', Buffer.alloc(0))), /Enterprise/)
 

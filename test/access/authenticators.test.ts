@@ -66,6 +66,8 @@ t.test(
       () => JSON.parse('{'),
       async () => JSON.parse('{'),
       () => true,
+      () => ({ name: '', roles: [] }),
+      () => ({ name: 'a', roles: [], ttlMs: 'soon' }),
       async () => ({ name: 'a', roles: ['KING'] })
     ])
       await t.rejects(last(faulty as never), { code: 'AXONIQ-1500' })

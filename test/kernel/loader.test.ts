@@ -2,6 +2,8 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { checkServer } from '../../src/kernel/check-server.js'
 import { loadPlugins } from '../../src/kernel/loader/load-plugins.js'
+import { checkManifest } from '../../src/kernel/loader/manifest-check.js'
+import { readPackageFile } from '../../src/kernel/loader/package-file.js'
 import type { Product } from '../../src/kernel/product.js'
 import { repository } from '../support/repository.js'
 
@@ -220,3 +222,13 @@ async function failure(list: readonly string[]): Promise<Error> {
   }
   throw new Error('expected the plugin to be rejected')
 }
+
+t.test('rejects an export, property lists and commands of the wrong type', async t => {
+  const check = (exported: unknown) => () => checkManifest(exported, { specifier: 'a', file: 'a.js' })
+  const valid = { name: 'a', version: '1.0.0', kernel: '*', owns: ['a.'] }
+  t.doesNotThrow(check(valid))
+  t.throws(check('a'), /the export must be an object/)
+  t.throws(check({ ...valid, owns: [1], config: [null] }), /owns must be an array .*config must be an array/)
+  const directory = t.testdir({ 'package.json': '{"myelin":{"commands":{"Moon":"./moon.js"}}}' })
+  t.throws(() => readPackageFile(directory, 'a'), /must map lowercase command names/)
+})

@@ -3,7 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
-import { callNode, NodeCallError } from '../../src/peers/index.js'
+import {
+  beginFrame,
+  callNode,
+  FrameKind,
+  NodeCallError,
+  openFrame,
+  RejectedCall
+} from '../../src/peers/index.js'
 import {
   type GrpcMethod,
   listMethod,
@@ -350,4 +357,36 @@ t.test('a unary call requires exactly one request message', async t => {
     await until('the call ends', () => received.isOver)
     t.match(received.failure?.error, { status: GrpcStatus.INTERNAL, message: reason })
   }
+})
+
+t.test('a call that could not be opened reports no failure once it is cancelled', async t => {
+  const [cancelled, waiting] = [new CallRecorder(), new CallRecorder()]
+  const error = new ServerError('AXONIQ-1500', 'not connected')
+  new RejectedCall(cancelled, error).cancel()
+  new RejectedCall(waiting, error).end()
+  await until('the failure arrives', () => waiting.isOver)
+  t.same([cancelled.failure, waiting.failure], [undefined, { error, isUnprocessed: true }])
+})
+
+t.test('a peer cannot open a call on a connection that this node initiated', async t => {
+  const writer = beginFrame(FrameKind.callOpen, 1)
+  writer.varint(1)
+  t.throws(() => recorded().pipe().calls.onFrame(openFrame(writer.finish())), /did not initiate/)
+})
+
+t.test('a call that ends without a response fails', async t => {
+  const nodes = linkNodes(['a', 'b'], { b: [listMethod(path, () => [], { anyContext })] })
+  await t.rejects(callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(1), { timeoutMs: 5000 }), {
+    code: 'AXONIQ-0001',
+    message: /without a response/
+  })
+})
+
+t.test('a call fails if its paused caller would have to buffer too many responses', async t => {
+  const { received, call, served } = await recorded({ heldBytesMax: 10 * KiB }).openServed()
+  call.pause()
+  for (let i = 0; i < 20; i++) served.call.write(Buffer.alloc(KiB))
+  t.ok(served.call.unsentBytes! >= 20 * KiB, 'the service sees what is not sent yet')
+  await until('both sides have ended', () => received.isOver && served.cancelled)
+  t.match(received.failure, { error: { code: 'AXONIQ-1900' }, isUnprocessed: false })
 })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
 import { callNode, Forwarding } from '../../src/peers/index.js'
+import { forwardedRights } from '../../src/wire/access/forwarded-caller.js'
 import type { GrpcMethod, ServerCall } from '../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, CallRights, encodeCaller, NO_RIGHTS } from '../../src/wire/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
@@ -112,4 +113,16 @@ t.test('a call from version 0.2.0, which has no caller, is limited to what its n
     })
     t.equal(response.toString(), allowed)
   }
+})
+
+t.test('checking a right that a forwarded or unauthenticated caller lacks throws', async t => {
+  const rights = forwardedRights(
+    '{"id":"user/jane","name":"jane"}',
+    { operation: 'APPEND_EVENT', context: 'orders' },
+    undefined
+  )
+  t.doesNotThrow(() => rights.check('orders'))
+  t.throws(() => rights.check('secret'), { code: 'AXONIQ-1001', message: /rights in context secret/ })
+  t.doesNotThrow(rights.hold('orders', () => t.fail('nothing can revoke these rights')))
+  t.throws(() => NO_RIGHTS.check('orders'), { code: 'AXONIQ-1001' })
 })

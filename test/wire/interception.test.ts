@@ -128,3 +128,11 @@ t.test('no server method lets a message bypass the interceptors', async t => {
   t.equal(status, '0')
   t.match(decodeMessage(QueryResponse, messages[0]!), { errorCode: 'AXONIQ-5004', requestIdentifier: 'id' })
 })
+
+t.test('a subscription request without a query passes, and cannot smuggle one in', async t => {
+  const { subscriptionRequest } = chainOf({ query: message => message.refuse('no') })
+  const unsubscribe = wrapMessage(2, text(1, 'id'))
+  t.equal(subscriptionRequest!(unsubscribe, ORIGIN), unsubscribe)
+  const empty = wrapMessage(1, text(1, 'id'))
+  t.same(subscriptionRequest!(Buffer.concat([subscribe('Hidden'), empty]), ORIGIN), empty)
+})

@@ -85,6 +85,7 @@ const ROWS: Record<Decision, readonly string[]> = {
     '_.ssl.client-auth=optional',
     'server.ssl.key-store=node.p12 server.ssl.enabled=false',
     'server.ssl.key-password=hunter2',
+    'management.server.ssl.key-store-password=hunter2',
     'server.ssl.trust-store=ca.p12',
     'server.ssl.enabled-protocols=TLSv1.2,TLSv1.3',
     'server.ssl.ciphers=TLS_AES_256_GCM_SHA384 server.ssl.enabled=false',
@@ -128,6 +129,8 @@ const ROWS: Record<Decision, readonly string[]> = {
     'server.servlet.session.cookie.same-site=strict',
     'server.tomcat.remoteip.internal-proxies=10.0.0.1',
     'axon.axonserver.ssl-enabled=true',
+    'spring.config.on-not-found=ignore',
+    'spring.security.filter.order=10',
     'sql.enabled=true'
   ]
 }

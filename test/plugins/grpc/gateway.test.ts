@@ -1,9 +1,12 @@
 import { once } from 'node:events'
+import { Socket } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import t, { type Test } from 'tap'
+import { CallerRegistry } from '../../../plugins/grpc/caller-registry.js'
 import { Gateway, type GatewayDeps } from '../../../plugins/grpc/gateway.js'
+import { ReflectionService } from '../../../plugins/grpc/reflection-service.js'
 import { type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   HealthCheckRequest,
@@ -14,8 +17,10 @@ import {
   ServerReflectionRequest,
   ServerReflectionResponse
 } from '../../../src/wire/generated/grpc/reflection/v1/reflection.js'
+import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { type GrpcService, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { ALL_RIGHTS, decodeMessage, encodeMessage, NO_RIGHTS } from '../../../src/wire/index.js'
+import { Caller } from '../../peers/caller.js'
 import { connect, defaults, eventually, exchange, frame, readResponse, request } from './fixture.js'
 
 const eventStore = 'io.axoniq.axonserver.grpc.event.EventStore'
@@ -227,3 +232,48 @@ t.test('methods that require no token accept only small messages, compressed or 
     text: /maximum of 12288 for this method/
   })
 })
+
+t.test('refuses to start if a method declares no operation', async t => {
+  const services = [{ methods: [unaryMethod('/test.Open/Echo', message => message)] }]
+  await t.rejects(gateway(t, { services }), { message: /test\.Open\/Echo must declare the operation/ })
+})
+
+t.test('an in-process call is subject to the same checks as a call from a client', async t => {
+  const started = await gateway(t)
+  const caller = { context: 'default', from: 'here', signal: new AbortController().signal }
+  const call = (path: string, bytes: number, rights = ALL_RIGHTS) =>
+    started.call(path, [Buffer.alloc(bytes)], { ...caller, rights })
+  t.throws(() => call('/no.Such/Method', 1), { code: 'AXONIQ-1500' })
+  t.throws(() => call(echo.path, 1, NO_RIGHTS), { code: 'AXONIQ-1001' })
+  t.throws(() => call(echo.path, defaults.messageBytesMax + 1), { code: 'AXONIQ-2001' })
+  t.doesNotThrow(() => call(echo.path, defaults.messageBytesMax))
+})
+
+t.test('a health check that throws counts as down', async t => {
+  const checks = [{ name: 'broken', check: () => Promise.reject(new Error('a bug')) }]
+  const { messages } = await exchange(connect(t, (await gateway(t, { checks })).port), check, [asking('')])
+  t.equal(statusIn(messages[0]), ServingStatus.NOT_SERVING)
+})
+
+t.test('reflection stops reading requests while its client is not reading responses', async t => {
+  const method = new ReflectionService(() => []).methods[0] as StreamMethod
+  const caller = new Caller(method.path, call => method.open(call))
+  caller.isReading = false
+  caller.send('')
+  t.equal(caller.isPaused, true)
+  caller.drain()
+  t.equal(caller.isPaused, false)
+})
+
+t.test(
+  "a second connection from the same address and port cannot use the first one's certificate",
+  async t => {
+    const callers = new CallerRegistry(() => {})
+    const first = new Socket()
+    t.equal(callers.add('10.0.0.1:5000', first, 'shop'), true)
+    t.equal(callers.add('10.0.0.1:5000', new Socket(), 'admin'), false)
+    t.equal(callers.certificateOf('10.0.0.1:5000'), 'shop')
+    first.emit('close')
+    t.equal(callers.certificateOf('10.0.0.1:5000'), undefined)
+  }
+)

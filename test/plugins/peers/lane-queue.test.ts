@@ -51,3 +51,15 @@ t.test('an empty queue accepts an oversized message, but then no other', t => {
   t.equal(queue.bytes, 0)
   t.end()
 })
+
+t.test('a long queue keeps its order while it is dequeued frame by frame', async t => {
+  const queue = new LaneQueue(Number.POSITIVE_INFINITY)
+  const data = Buffer.alloc(2000)
+  const added = Array.from({ length: 3000 }, (_, i) => i + 1)
+  for (const index of added) queue.add(append(1, index, data))
+  const batches: number[][] = []
+  while (!queue.isEmpty) batches.push(queue.take().map(({ message }) => message.entries[0]!.index))
+  t.ok(batches.length >= (3000 * 2000) / FRAME_BYTES_MAX)
+  t.equal(batches.flat().join(), added.join())
+  t.equal(queue.bytes, 0)
+})

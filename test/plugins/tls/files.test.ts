@@ -3,6 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import forge from 'node-forge'
 import t, { type Test } from 'tap'
+import { issueCertificate } from '../../../plugins/tls/certificates/issue.js'
+import { makeCertificates } from '../../../plugins/tls/certificates/make-certificates.js'
 import { checkTlsFiles } from '../../../plugins/tls/check-files.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
@@ -239,3 +241,48 @@ t.test('config check reports certificate expiry dates and problems', async t => 
   t.strictSame([expiring.problems, expiring.notes], [[], []])
   t.match(await check('none'), { problems: [/none\.pem .*does not exist/] })
 })
+
+t.test(
+  'reports expired CAs, a chain that is out of order, and keys that are weak or do not match',
+  async t => {
+    const { directory, authority, warnings, start } = readerIn(t)
+    const file = (name: string, content: string) => writeFileSync(join(directory, name), content, 'binary')
+    const node = authority.issue()
+    const expired = issueCertificate({ name: 'Old CA', hosts: [], use: 'authority', ...past })
+    file('node.pem', node.certificate + expired.certificate)
+    file('node.key', node.key)
+    file('expired.pem', expired.certificate)
+    await start(grpc('node.pem', 'node.key'))
+    t.match(warnings, [/for Old CA that expired on/, /issued by Authority ca, but the next .* is for Old CA/])
+    await t.rejects(
+      start({ ...grpc('node.pem', 'node.key'), [`${ssl}.trust-manager-file`]: 'expired.pem' }),
+      {
+        message: /expired\.pem .*contains only expired certificates/
+      }
+    )
+
+    const { pki, pkcs12, asn1, md } = forge
+    const certificate = pki.certificateFromPem(node.certificate)
+    const store = pkcs12.toPkcs12Asn1(pki.privateKeyFromPem(expired.key), certificate, 'secret')
+    file('mixed.p12', asn1.toDer(store).getBytes())
+    await t.rejects(
+      start({ 'server.ssl.key-store': 'mixed.p12', 'server.ssl.key-store-password': 'secret' }),
+      {
+        message: /mixed\.p12 .*contains no certificate that matches its key/
+      }
+    )
+
+    const weak = pki.rsa.generateKeyPair(512)
+    certificate.publicKey = weak.publicKey
+    certificate.sign(pki.privateKeyFromPem(authority.issued.key), md.sha256.create())
+    file('weak.pem', pki.certificateToPem(certificate))
+    file('weak.key', pki.privateKeyToPem(weak.privateKey))
+    await t.rejects(start(grpc('weak.pem', 'weak.key')), { message: /weak\.pem .*cannot be used.*2048 bits/ })
+
+    const make = () => makeCertificates({ directory, nodes: [], clients: [], days: 1 })
+    file('ca.key', expired.key)
+    t.throws(make, /as a CA: the key does not match/, 'an unusable development CA is never replaced')
+    file('ca.pem', expired.certificate)
+    t.throws(make, /as a CA: the certificate expired/)
+  }
+)

@@ -1,9 +1,13 @@
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
+import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { commonNameOf, issuerOf, namesOf, subjectOf, uriOf } from '../../../plugins/tls/material/names.js'
+import type { PortConfig } from '../../../plugins/tls/port-config.js'
+import { ServedPort } from '../../../plugins/tls/served-port.js'
+import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { missingProgram } from '../../support/client-checks.js'
 
 const skip = missingProgram('openssl') ?? false
@@ -60,3 +64,20 @@ t.test('ignores a URI embedded in another alternative name', { skip }, async t =
   const own = certificate(t, '/CN=guest', 'dirName:other,URI:spiffe://shop/guest')
   t.equal(uriOf(own), 'spiffe://shop/guest')
 })
+
+t.test(
+  'client-cert-principal selects the field of a verified certificate that names the client',
+  { skip },
+  async t => {
+    const presented = certificate(t, '/CN=guest', 'URI:spiffe://shop/orders')
+    const clientOf = (principal: PortConfig['principal'], authorized = true) => {
+      const options = { clock: systemClock, log: silentLogger }
+      const port = new ServedPort({ port: 'grpc', principal } as PortConfig, undefined as never, options)
+      return port.clientOf({ authorized, getPeerX509Certificate: () => presented } as unknown as Socket)
+    }
+    t.equal(clientOf('cn'), 'guest')
+    t.equal(clientOf('san-uri'), 'spiffe://shop/orders')
+    t.equal(clientOf('off'), undefined)
+    t.equal(clientOf('san-uri', false), undefined)
+  }
+)

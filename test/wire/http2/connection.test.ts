@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
 import type { Http2Stream, RequestHandler, RequestHead } from '../../../src/wire/http2/index.js'
-import { PREFACE } from '../../../src/wire/http2/protocol.js'
+import { ErrorCode, PREFACE } from '../../../src/wire/http2/protocol.js'
 import { connectionOptions } from './support/body-server.js'
 import { FakeSocket, frame, postRequest, type SentFrame, setting, uint32 } from './support/fake-socket.js'
 
@@ -349,3 +349,38 @@ t.test('concurrent round trips share a ping, but later ones do not', t => {
   t.equal(pings(), 2, 'the client must learn that no further requests are accepted')
   t.end()
 })
+
+t.test(
+  'violations of the stream state, content-length and flow control reset the stream or close the connection',
+  async t => {
+    const silent: RequestHandler = { onRequest: () => {} }
+    /** Returns the error code of each RST_STREAM and GOAWAY frame that the server sends. */
+    const errorsAfter = (...frames: Buffer[]) =>
+      new FakeSocket(silent, connectionOptions())
+        .sendPreface()
+        .send(...frames)
+        .frames()
+        .flatMap<object>(({ type, payload }) => {
+          if (type === 3) return { reset: payload.readUInt32BE(0) }
+          return type === 7 ? { goAway: payload.readUInt32BE(4) } : []
+        })
+    const complete = frame(1, 5, 1, postRequest)
+    const trailers = frame(1, 5, 1, encodeLiteralFields([['note', 'late']]))
+    t.same(errorsAfter(complete), [])
+    t.same(errorsAfter(complete, frame(0, 0, 1, Buffer.of(1))), [{ reset: ErrorCode.STREAM_CLOSED }])
+    t.same(errorsAfter(complete, trailers), [{ reset: ErrorCode.STREAM_CLOSED }])
+
+    const sized = frame(1, 4, 1, Buffer.concat([postRequest, encodeLiteralFields([['content-length', '2']])]))
+    t.same(errorsAfter(sized, frame(0, 1, 1, Buffer.of(1, 2))), [])
+    t.same(errorsAfter(sized, frame(0, 1, 1, Buffer.of(1))), [{ reset: ErrorCode.PROTOCOL_ERROR }])
+
+    const badPath = Buffer.concat([Buffer.of(0x83, 0x86), encodeLiteralFields([[':path', '/a\nb']])])
+    t.same(errorsAfter(frame(1, 5, 1, badPath)), [{ reset: ErrorCode.PROTOCOL_ERROR }])
+
+    const largestWindow = frame(8, 0, 1, uint32(2 ** 31 - 1 - 65_535))
+    t.same(errorsAfter(complete, largestWindow), [])
+    t.same(errorsAfter(complete, largestWindow, frame(4, 0, 0, setting(4, 65_536))), [
+      { goAway: ErrorCode.FLOW_CONTROL_ERROR }
+    ])
+  }
+)
