@@ -29,7 +29,6 @@ export interface ContextDescription extends PendingChange {
   readonly context: string
   readonly replicationGroup: string
   readonly metaData: Readonly<Record<string, string>>
-  /** Set for a DCB context. */
   readonly dcbContext?: true
   readonly leader: string | null
   readonly roles: readonly NodeAndRole[]
@@ -46,7 +45,7 @@ export interface CreateContextOptions {
 }
 
 export interface RemovalOptions {
-  /** Whether the nodes keep their event files, and reuse them if the context is recreated or the node is added again. */
+  /** Whether the nodes keep their event files. The files are reused if the context is recreated or the node is re-added. */
   readonly preserveEventStore: boolean
 }
 
@@ -68,7 +67,7 @@ export interface Administration {
   /** Whether this node started without its journal and has not yet regained all its roles. */
   readonly isRejoining: boolean
 
-  /** Bootstraps a single-node cluster with these contexts. Those also listed in `dcbContexts` are DCB contexts. Idempotent. */
+  /** Bootstraps a single-node cluster with `contexts`. The names also listed in `dcbContexts` become DCB contexts. Idempotent. */
   initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
   /** Joins this node to a cluster. Resolves once it has been admitted. */
   join(request: JoinOptions): Promise<void>
@@ -98,11 +97,9 @@ export interface Administration {
   contexts(): readonly ContextDescription[]
   /** Returns the status of every replica on this node. */
   replicas(): readonly ReplicaStatus[]
-  /** Returns the cluster's health report. If `isVisible` is given, the report mentions only the contexts that it accepts. */
+  /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */
   health(isVisible?: (context: string) => boolean): HealthReport
-  /**
-   * Registers a listener that is called when nodes, groups or contexts may have changed. It is not called when a context changes leader.
-   */
+  /** Registers a listener for possible changes to nodes, groups or contexts. It is not called when a context changes leader. */
   onChange(listener: () => void): void
 
   /** Transfers the leadership of a context to `node`, or to the best primary. Resolves with the name of the new leader's node. */

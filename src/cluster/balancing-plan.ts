@@ -3,7 +3,7 @@ import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
-/** Creates a `BalancingPlan` that stores the balanced event processors in their context's record. The context's leader balances them. */
+/** Creates a `BalancingPlan` that stores the list of auto-balanced processors in each context's record. Its leader does the balancing. */
 export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)
@@ -15,8 +15,8 @@ export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
       cluster.admin.metadata.contexts
         .filter(({ balanced, group }) => balanced !== undefined && cluster.reports.leaderOf(group) === node)
         .flatMap(balancedIn),
-    // Clients send their strategy on every start, to whichever node they connect to. So any node accepts it, and stores it only if it has
-    // changed.
+    // Clients send their balancing strategy on every start, to whichever node they connect to. Every node therefore accepts the request,
+    // but writes to the `_admin` log only if the setting has changed.
     set: async (processor, isBalanced) => {
       const { context, name, tokenStoreIdentifier } = processor
       if (cluster.admin.metadata.find(context) === undefined)

@@ -8,7 +8,7 @@ export function clientNodes(cluster: Cluster, describe: () => NodeDescription): 
     contexts: () => {
       const { metadata } = cluster.admin
       const own = toClientNode(describe(), true)
-      // Without node records, this is the only node. With them, a renamed node is listed under its old name until the new one is recorded.
+      // No node records means a single node. Otherwise, a renamed node is listed under its old name until the rename is recorded.
       if (metadata.nodes.length === 0) return new Map(metadata.contexts.map(({ name }) => [name, [own]]))
       const connected = new Set(cluster.connected())
       const nodes = new Map(

@@ -36,7 +36,7 @@ export interface ClusterAdministrationOptions {
   readonly wait?: Readonly<FormationStatus>
   /** Warnings about this node's configuration, which are included in every health report. */
   readonly warnings?: HealthReport['findings']
-  /** The scheme and context path for the commands that remedies suggest. Defaults to plain HTTP. */
+  /** The URL scheme and context path to use in the commands that health remedies suggest. Defaults to plain HTTP. */
   readonly http?: HttpEndpoint
 }
 
@@ -195,7 +195,7 @@ export class ClusterAdministration implements Administration {
     })
   }
 
-  /** Returns the contexts. A node outside `_admin` lists only those that it is a member of. */
+  /** Returns the contexts. A node outside `_admin` lists only the contexts of which it is a member. */
   contexts(): ContextDescription[] {
     const { metadata } = this.options.cluster.admin
     return this.#shownContexts().map(context => {
@@ -259,7 +259,7 @@ export class ClusterAdministration implements Administration {
   }
 
   /**
-   * Submits an operator's change. Only members of `_admin` accept changes, so access to any other node is not enough to alter the cluster.
+   * Submits an operator's change. Only members of `_admin` accept changes, so access to a node outside `_admin` cannot alter the cluster.
    */
   async #submit(change: MetadataChange): Promise<void> {
     this.#requireAdminNode()
@@ -300,7 +300,7 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.reports.leaderOf(group) ?? null
   }
 
-  /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before they create a context. */
+  /** Picks a nominal leader for a group with no contexts, and hence no Raft log. Scripts wait for a leader before creating a context. */
   #firstPrimary({ members }: GroupRecord): string | null {
     const connected = [this.options.cluster.record?.name, ...this.options.cluster.connected()]
     const primary = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))

@@ -4,12 +4,11 @@ import type { NodeServices } from './metadata/component-options.js'
 import type { ChangeSchema } from './metadata/schema.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
 
-/** The dependencies and settings of a `Cluster`. */
 export interface ClusterOptions
   extends NodeServices,
     Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
   readonly calls: NodeCalls
-  /** Disconnects the clients of a context that this node no longer serves. `isElsewhere` says whether other nodes still serve it. */
+  /** Disconnects the clients of a context that this node no longer serves. `isElsewhere` is true if other nodes still serve it. */
   readonly messaging: { closeContext(name: string, isElsewhere: boolean): void }
   /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
   readonly schema?: ChangeSchema | undefined
@@ -17,6 +16,6 @@ export interface ClusterOptions
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
   readonly recoveryFile?: RecoveryFile | undefined
-  /** The id of a cluster that has permanently lost its quorum, and that this node should recover as the sole survivor. */
+  /** The id of a cluster that has permanently lost its quorum. This node recovers that cluster as its sole survivor. */
   readonly continueAlone?: string | undefined
 }

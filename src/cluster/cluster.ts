@@ -92,7 +92,7 @@ export class Cluster {
     return this.#components.ownRecord.current
   }
 
-  /** Describes a split brain, if this node has detected one: two clusters, one of which lists a node of the other as a member. */
+  /** The split brain that this node has detected, if any: a node belongs to one cluster while another cluster lists it as a member. */
   get split(): SplitBrainObservation | undefined {
     const { rival, isSuspended } = this.bootstrapGuard
     const { rivals } = this.#components.fence
@@ -120,7 +120,7 @@ export class Cluster {
     return this.options.consensus.membershipOf(group)?.members
   }
 
-  /** Transfers the leadership of a context, whichever node holds it. Resolves with the name of the new leader's node. */
+  /** Transfers the leadership of a context, even if another node is the leader. Resolves with the name of the new leader's node. */
   transferLeadership(record: ContextRecord, to?: string): Promise<string> {
     return transferLeadership(record, to, { ...this.#components.common, reports: this.reports })
   }
@@ -177,7 +177,7 @@ export class Cluster {
     if (membershipState?.kind === 'leaving' && this.options.eventStore.checkpointer.isStarted)
       void this.#leave()
     const isJoining = membershipState?.kind === 'joining'
-    // After a journal loss, the removal of the node's old member id does not mean that the node itself was removed.
+    // After a journal loss, the node's old member id is removed from the group, but the node itself remains in the cluster.
     if (
       isJournalLost ||
       this.#isLeaving ||
@@ -186,9 +186,9 @@ export class Cluster {
     )
       return
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
-    // The leader disconnects a node as soon as its record is deleted, which may be before Raft has notified the node of its removal.
+    // The leader disconnects a node as soon as the node's record is deleted, so Raft's removal notification may never arrive.
     if (metadata.wasNodeRemoved(this.router.node, ownId)) void this.#leave()
-    // A member that was removed while disconnected, or before it received the metadata, is never notified and has to poll.
+    // A member is never notified if it was removed while disconnected or before it received the metadata, so it has to poll.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
       void isMemberRemoved(ADMIN_GROUP, ownId, common).then(isRemoved => {
         if (isRemoved && this.admin.ownId === ownId) void this.#leave()

@@ -57,7 +57,7 @@ function truncateFailures(failing: readonly ContextFailure[]): ContextFailure[] 
   return [...failing.filter(({ work }) => work === 'storage'), ...changes.slice(0, FAILING_MAX)]
 }
 
-/** Creates and wires the cluster components of one node. Each receives the components created before it, and callbacks for later ones. */
+/** Creates and wires one node's cluster components. A component references earlier components directly, and later ones via callbacks. */
 export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHooks) {
   const { eventStore } = options
   const { connected, isStopped } = lifeCycle
@@ -105,7 +105,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
   })
   const topology = new Topology({ ...common, relocation })
   const ownRecord = new LocalNodeRecord({ ...common, changes, isMoving: () => relocation.isMoving })
-  // A node that has lost its journal must not act as the member that the metadata still lists.
+  // A node that has lost its journal must not act under its old member id, even though the metadata still lists that id.
   const ownName = () => (admin.isJournalLost ? undefined : ownRecord.current?.name)
   const joiner = new Joiner({ ...common, admitted: (cluster, nodes) => topology.set(cluster, nodes) })
   const rejoiner = new Rejoiner({ ...common, leave: () => lifeCycle.leave() })

@@ -50,9 +50,9 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
 }
 
 /**
- * Returns whether a member has been removed or will never be added. A node that is removed and immediately added again may still be waiting
- * under its first id, which the group never had. Ids only increase and a node has at most one member per group, so a higher id on the same
- * node proves that the first is obsolete.
+ * Returns whether a member has been removed or will never be added. A node that is removed and immediately re-added may still be waiting
+ * under its old id, which was never added to the group. Ids only increase and a node has at most one member per group, so a higher id on
+ * the same node proves that the old id is obsolete.
  */
 function isRemovedOrObsolete(membership: Membership | undefined, member: number, node: string): boolean {
   const { members = [], removed = [] } = membership ?? {}

@@ -44,8 +44,8 @@ export class Startup {
   }
 
   /**
-   * Closes all groups and reopens them as if the node had been started with `myelin.cluster.continue-alone`. A marker file makes the next
-   * startup resume this after a crash.
+   * Closes all groups and reopens them as if the node had been started with `myelin.cluster.continue-alone`. After a crash, a marker file
+   * makes the next startup resume the recovery.
    */
   async reopenAlone(decision: SurvivorDecision): Promise<void> {
     const { eventStore, consensus, markers, randomId, exit } = this.options
@@ -124,8 +124,8 @@ export class Startup {
     const newId = randomId()
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
     const oldId = clusterIdAt(checkpoint)
-    // Switch ids before any group runs. Otherwise a survivor would notify the old cluster's nodes that they were removed, and they would
-    // leave.
+    // Switch to the new cluster id before any group runs. Otherwise the survivor would notify the old cluster's nodes of their removal, and
+    // those nodes would leave the cluster.
     link.setCluster(isSurvivor ? newId : oldId)
     const position = checkpoint?.position
     const isLost = position !== undefined && consensus.recoveredLog.isLost(ADMIN_GROUP, position)
@@ -135,8 +135,8 @@ export class Startup {
       isLost
     )
     if (isSurvivor) {
-      // Persist the new id before opening the contexts, which can take minutes. A change or crash in that time would reconnect to the old
-      // cluster.
+      // Persist the new cluster id before opening the contexts, which can take minutes. Otherwise a metadata change or a crash during that
+      // time would reconnect this node to the old cluster.
       await assignNewClusterId(admin, { cluster: newId, decision }, this.options)
       await checkpointer.run()
       if (clusterIdAt(checkpointer.newest(ADMIN_GROUP)) !== lostCluster)

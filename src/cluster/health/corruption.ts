@@ -8,9 +8,9 @@ import { type FindingText, findNode, nodeUrl } from './phrases.js'
 export interface IntactReplicaCount {
   /** The nodes whose replicas have corrupt events. */
   readonly nodes: readonly string[]
-  /** The lowest number of intact, reachable replicas of any corrupt event. */
+  /** The number of intact, reachable replicas of the worst-affected event. */
   readonly intact: number
-  /** The events that have only that many intact replicas. */
+  /** The token ranges of the events that have exactly `intact` intact replicas. */
   readonly ranges: readonly TokenRange[]
   /** The number of replicas that the context should have. */
   readonly desired: number
@@ -63,7 +63,7 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
       meaning: details.join('. '),
       remedy: `The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
     }
-  // A member that is empty, or is still waiting for these same events, cannot supply them.
+  // A member cannot supply the corrupt events if it is empty or is still waiting to receive them itself.
   const unavailable = context.members.filter(
     member =>
       isReplica(member) &&
@@ -89,8 +89,8 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
 }
 
 /**
- * Advises replacing a closed replica that cannot be repaired. It does not follow the log, so it may be waiting for content that the other
- * members have since transformed or deleted.
+ * Advises replacing a closed replica whose repair keeps failing. A closed replica does not follow the log, so it may be requesting events
+ * that the other members have since transformed or deleted.
  */
 function replacementAdvice({ context, leader, members }: ContextObservation): string {
   const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)

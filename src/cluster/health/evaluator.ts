@@ -6,10 +6,10 @@ import { describeFinding } from './texts.js'
 
 /** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
 export class HealthEvaluator {
-  /** When each problem was first seen, in milliseconds since the epoch, by problem key. */
+  /** Maps each problem key to the time at which the problem was first observed, in milliseconds since the epoch. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
 
-  /** Returns the health report. It mentions only the contexts that `isVisible` accepts. */
+  /** Returns the health report, omitting the contexts for which `isVisible` returns false. */
   evaluate(
     facts: ClusterObservation,
     nowMs: number,
@@ -52,7 +52,7 @@ function buildReport(
     return { kind, severity, contexts, nodes, since, ...describeFinding(subject, facts) }
   })
   const broken = findings.filter(({ severity }) => severity === 'broken')
-  // Omit degraded findings about nodes that a broken finding already names.
+  // Omit a `degraded` finding if all its nodes already appear in a `broken` finding.
   const named = new Set(broken.flatMap(({ kind, nodes }) => (isCorruption(kind) ? [] : nodes)))
   const degraded = findings.filter(
     ({ kind, severity, nodes }) =>

@@ -11,11 +11,11 @@ export interface ForkSide {
 export interface ForkSides {
   /** The reported forks, sorted by node so that all nodes give the same advice. Never empty. */
   readonly forks: readonly ForkObservation[]
-  /** The nodes whose replicas stopped over a history that their peer no longer has. The sides are meaningless until these nodes restart. */
+  /** Nodes whose replicas stopped on a conflict that the peer has since discarded. The sides are meaningless until these nodes restart. */
   readonly outdated: readonly string[]
   /** The side of the node that reported the first fork. */
   readonly own: ForkSide
-  /** The side of that node's peer. */
+  /** The side of the peer named in the first fork. */
   readonly other: ForkSide
 }
 
@@ -33,8 +33,8 @@ export function findForkSides(facts: ContextObservation): ForkSides | undefined 
     if (!isOwn.has(node)) isOwn.set(node, isOwn.get(peer) !== true)
     if (!isOwn.has(peer)) isOwn.set(peer, !isOwn.get(node))
   }
-  // A member that follows the leader has verified that it shares the leader's history. Without a leader, the remaining members' side is
-  // unknown.
+  // A member that follows the leader has verified that it shares the leader's history. If there is no leader, members that are not named in
+  // any fork cannot be assigned to a side.
   if (leader !== null) {
     const isLeadersOwn = isOwn.get(leader) ?? false
     for (const { node, role, state } of members) {

@@ -13,7 +13,7 @@ import {
 import { areWritesBlocked } from './problems.js'
 
 const FORKED_HISTORY = 'see docs/how-to/resolve-a-forked-history.md'
-/** Listing more contexts than this would bury the remedy. The node's log has the positions for all of them. */
+/** The maximum number of contexts whose log positions a finding lists. More would bury the remedy, and the node's log lists them all. */
 const HEADS_MAX = 3
 
 /** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
@@ -66,7 +66,7 @@ function forkTitle(contexts: readonly ContextObservation[], predicate: string): 
 function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservation): string {
   const goal = `To keep the history on ${formatList(winner.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
-  // An unreachable node may have been wiped, in which case the other side has the only replicas.
+  // An unreachable winner may have been wiped, in which case the losing side has the only remaining replicas.
   const unreachable = winner.nodes.filter(node => !isConnected(node))
   const survivor = facts.nodes.find(({ name }) => winner.nodes.includes(name) && isConnected(name))
   if (survivor === undefined) return `${goal}: start ${formatList(unreachable)}, and check the status again`

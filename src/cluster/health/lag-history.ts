@@ -31,7 +31,7 @@ export class LagHistory {
     if (samples.length > SAMPLES_MAX) samples.splice(this.#indexToEvict(sample.atMs), 1)
   }
 
-  /** Returns the index of the sample to evict: the one whose neighbours are closest together relative to its age. */
+  /** Returns the index of the sample to evict: the sample that leaves the smallest time gap relative to its age. */
   #indexToEvict(nowMs: number): number {
     const samples = this.#samples
     let index = 1

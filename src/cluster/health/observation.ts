@@ -11,12 +11,12 @@ export interface ClusterObservation {
   readonly split?: SplitBrainObservation | undefined
   readonly nodes: readonly NodeObservation[]
   readonly contexts: readonly ContextObservation[]
-  /** The state of `_admin`, which determines the remedies that can work. On a node outside `_admin`, it is not listed in `contexts`. */
+  /** The state of `_admin`, which determines which remedies can work. Needed because `contexts` omits `_admin` on non-member nodes. */
   readonly admin?: ContextObservation | undefined
   readonly http?: HttpEndpoint | undefined
 }
 
-/** The parts of this node's HTTP URL other than host and port. Remedies assume that they are the same on all nodes. */
+/** The scheme and context path of this node's HTTP URL. Remedies assume that both are the same on all nodes. */
 export interface HttpEndpoint {
   readonly scheme: 'http' | 'https'
   /** Either empty, or a path with a leading slash. */
@@ -27,13 +27,12 @@ export interface HttpEndpoint {
 export interface SplitBrainObservation {
   /** The nodes known to be in the other cluster. May be empty after a restart. */
   readonly rivals: readonly string[]
-  /** The nodes that one cluster lists as members but that belong to the other. */
+  /** The nodes that belong to one cluster while the other cluster lists them as members. */
   readonly strays: readonly string[]
-  /** The id of this node's cluster, if it is rejecting appends because of the split brain. */
+  /** The id of this node's cluster. Set only while this node rejects appends because of the split brain. */
   readonly suspendedCluster: string | undefined
 }
 
-/** The observed state of a node. */
 export interface NodeObservation extends NodeInfo {
   /** Whether the node is running but is not in a cluster, which means that it has lost its data. */
   readonly isEmpty: boolean
@@ -42,7 +41,6 @@ export interface NodeObservation extends NodeInfo {
   readonly scrubProblem?: string | undefined
 }
 
-/** The observed state of a context and its members. */
 export interface ContextObservation {
   readonly context: string
   /** The name of the leader's node, or null if there is no leader. */
@@ -59,7 +57,7 @@ export interface ContextObservation {
   readonly members: readonly MemberObservation[]
   /** The forks reported by any node, including nodes that only replicate `_admin`. */
   readonly forks?: readonly ForkObservation[]
-  /** The replicas whose applied state has diverged from the leader's, and the log index at which each noticed. */
+  /** The replicas whose applied state differs from the leader's, each with the log index at which the divergence was detected. */
   readonly differingStates?: readonly { readonly node: string; readonly index: number }[]
 }
 
@@ -70,7 +68,6 @@ export interface ForkObservation extends Fork {
   readonly isOutdated: boolean
 }
 
-/** The observed state of one member of a context. */
 export interface MemberObservation {
   readonly node: string
   readonly role: string
@@ -79,7 +76,7 @@ export interface MemberObservation {
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean
-  /** The token below which the member may have offloaded events to a SECONDARY. */
+  /** The offload watermark: the member may have offloaded the events before this token to a SECONDARY. */
   readonly offloadedBefore?: number | undefined
 }
 

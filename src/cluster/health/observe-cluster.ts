@@ -52,7 +52,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
   }
 }
 
-/** Returns `_admin` on a node that normally hides it, but only if its replicas have diverged, since this node's replica may be affected. */
+/** Returns `_admin` on a node that normally hides it, if the `_admin` replicas have diverged. This node's own replica may be affected. */
 function hiddenAdmin(indexed: IndexedSources): ContextObservation[] {
   const { admin } = indexed.metadata
   if (indexed.contexts.some(({ group }) => group === admin.group)) return []
@@ -104,7 +104,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
   }
 }
 
-/** Checks whether a reported fork is outdated. If the replica has not stopped because of it, it is ignored once the peer has changed. */
+/** Marks a reported fork as outdated if the peer's replica has changed. An outdated fork that only blocked an election is dropped. */
 function forkFacts(
   node: string,
   fork: Fork,
@@ -121,13 +121,14 @@ function forkFacts(
   return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
 }
 
-/** Returns a replica's offload watermark. Release 0.3.0 does not report one, so everything is assumed to be offloaded. */
+/** Returns a replica's offload watermark. Release 0.3.0 reports no watermark, so all its events are assumed to be offloaded. */
 function offloadedBefore(report: GroupReport | undefined): number | undefined {
   return report?.hasDropped ? (report.droppedBefore ?? Number.MAX_SAFE_INTEGER) : undefined
 }
 
 /**
- * Returns whether any connected replica, even a departing one, has all events. A node that has not reported yet is assumed to have them.
+ * Returns whether any connected replica, including a departing replica, has all events. A node that has not sent a report yet is assumed to
+ * have all events.
  */
 function hasCompleteReplica(group: number, { connected, groupsOf, reports }: IndexedSources): boolean {
   return [...connected].some(node => {

@@ -20,9 +20,7 @@ export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterObser
   return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
 }
 
-/**
- * Names the operations that an outage of these contexts blocks: appends, or configuration changes if only `_admin` is affected.
- */
+/** Names the operations that an outage of these contexts blocks: appends, or configuration changes if only `_admin` is affected. */
 export function blockedOperations(contexts: readonly string[]): string {
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   return stores.length === 0 ? 'changes to nodes, contexts and users' : `appends to ${formatList(stores)}`

@@ -33,7 +33,7 @@ export function findProblems({ node, notJoined, split, nodes, contexts }: Cluste
     ...nodes.flatMap(({ name, failing = [] }) =>
       failing.flatMap(({ context, work }) => {
         if (work === 'storage') return storageFailure(name, context, contexts)
-        // The finding for the member's state already reports the closed replica and the reason.
+        // An `open` failure needs no finding of its own: the finding about the member's state already includes the reason.
         return work === 'open' ? [] : { ...degraded('changeFailing', name), context }
       })
     ),
@@ -70,8 +70,8 @@ function corruptionIn(facts: ContextObservation): Problem[] {
 }
 
 /**
- * Returns whether the context would have a quorum if its corrupt and failed replicas were open. They reopen automatically, so quorum-loss
- * recovery must not be recommended.
+ * Returns whether the context lacks a quorum only because replicas are closed by corruption or an I/O error. Those replicas reopen
+ * automatically, so quorum-loss recovery must not be recommended.
  */
 function awaitsClosedReplicas(facts: ContextObservation): boolean {
   const repaired = facts.members.map(
@@ -80,7 +80,7 @@ function awaitsClosedReplicas(facts: ContextObservation): boolean {
   return hasLostQuorum(facts) && !hasLostQuorum({ ...facts, members: repaired })
 }
 
-/** Returns a context's problems, including forks. A fork hides the other problems of its node, because their remedies would not help. */
+/** Returns a context's problems, including forks. A forked node's other problems are omitted, because their remedies would not help. */
 function withHistoryProblems(facts: ContextObservation): Problem[] {
   const { context, forks = [], differingStates = [] } = facts
   const broken = (kind: FindingKind, node: string): Problem => ({
@@ -97,7 +97,7 @@ function withHistoryProblems(facts: ContextObservation): Problem[] {
   ]
 }
 
-/** Returns a single problem for all members that report the fork, because following separate advice for each could wipe a quorum. */
+/** Returns one problem for all members that report the fork. With separate advice per member, an operator might wipe a quorum. */
 function forkIn(facts: ContextObservation): Problem[] {
   const sides = findForkSides(facts)
   if (sides === undefined) return []
@@ -112,7 +112,7 @@ export function areWritesBlocked(facts: ContextObservation): boolean {
   return findOutage(facts) !== undefined
 }
 
-/** Reports offloaded events that no reachable replica has. If a SECONDARY is merely unreachable, the finding for that node covers it. */
+/** Reports offloaded events that are missing on all reachable replicas. An unreachable SECONDARY gets its own finding instead. */
 function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextObservation): Problem[] {
   const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'unreachable')
   return lacksOldEvents && leader !== null && !isAway
@@ -121,8 +121,8 @@ function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextO
 }
 
 /**
- * Returns whether a finding is about corrupt events. Such findings name tokens, so they are never merged across contexts or hidden by other
- * findings.
+ * Returns whether a finding is about corrupt events. Corruption findings list specific tokens, so they are never merged across contexts or
+ * hidden by other findings.
  */
 export function isCorruption(kind: FindingKind): boolean {
   return kind === 'corruptEvents' || kind === 'eventsUnreadable'
@@ -171,7 +171,7 @@ function findOutage(facts: ContextObservation): Pick<Problem, 'kind' | 'nodes'> 
       ? { kind: 'noMajority', nodes: namesOf(others) }
       : { kind: 'copiesLost', nodes: namesOf(lost) }
   }
-  // A leader has recently been in contact with a quorum, so only full disks or missing backups can block writes.
+  // The existence of a leader implies recent contact with a quorum, so only full disks or missing backups can block writes.
   if (primaries - full.length < quorum) return { kind: 'disksFull', nodes: namesOf(full) }
   const backups = members.filter(({ role }) => role === 'ACTIVE_BACKUP')
   const missing = backups.filter(member => !isRunning(member))

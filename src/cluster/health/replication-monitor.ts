@@ -18,7 +18,7 @@ export interface ReplicaStatus {
   readonly applied: number
   /** Why the group has stopped on this node, if it has. */
   readonly failure: string | undefined
-  /** The other members if this node is the leader, and otherwise empty. */
+  /** The replication lag of the other members. Empty unless this node is the leader. */
   readonly followers: readonly FollowerStatus[]
 }
 

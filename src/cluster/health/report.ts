@@ -10,13 +10,13 @@ export type FindingKind =
   | 'notJoined'
   /** Too few primaries are reachable to elect a leader. */
   | 'noMajority'
-  /** So many replicas are lost that the remaining ones cannot form a quorum. */
+  /** So many replicas are lost that the remaining replicas cannot form a quorum. */
   | 'copiesLost'
   /** A quorum of the primaries is reachable, but has not elected a leader yet. */
   | 'noLeader'
   /** An active backup that must acknowledge every append is unavailable. */
   | 'backupMissing'
-  /** A node's disk is full. The finding is `broken` if that leaves no quorum. */
+  /** A node's disk is full. The finding is `broken` if too few primaries can still write to form a quorum. */
   | 'disksFull'
   /** The node is unreachable. */
   | 'nodeSilent'
@@ -36,7 +36,7 @@ export type FindingKind =
   | 'changeFailing'
   /** An I/O error in the node's event storage has stopped its replica. */
   | 'storageFailed'
-  /** Split brain: some nodes consider a node a member of this cluster, while it belongs to another. */
+  /** Split brain: a node belongs to one cluster while another cluster lists it as a member. */
   | 'splitCluster'
   /** The node's configuration enables a security feature but leaves a way to bypass it. */
   | 'insecureConfiguration'

@@ -72,9 +72,7 @@ const FAILING_WORK = {
   transformation: 'a transformation'
 }
 
-/**
- * Describes a `changeFailing` finding. Only the first reason for each kind of work is shown, because such failures usually share a cause.
- */
+/** Describes a `changeFailing` finding. Shows only the first reason for each kind of work, because the failures usually share a cause. */
 function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterObservation): FindingText {
   const { failing = [] } = findNode(nodes[0], facts)!
   const firsts = failing
@@ -172,8 +170,8 @@ function recoveryCommand(contexts: readonly string[], facts: ClusterObservation)
 }
 
 /**
- * Returns the node with the most healthy replicas of these contexts. Every node has the metadata, so `_admin` only breaks ties. A corrupt
- * replica counts half. So does one with offloaded events if the other nodes leave the cluster, because those events become unreachable.
+ * Returns the node with the most healthy replicas of these contexts. `_admin` only breaks ties, because every node has the metadata. A
+ * replica scores half if it is corrupt, or if it has offloaded events that become unreachable when the other nodes leave the cluster.
  */
 function bestSurvivor(
   contexts: readonly ContextObservation[],
@@ -230,7 +228,7 @@ function outageCause(subject: FindingSubject, facts: ClusterObservation) {
   }
 }
 
-/** Describes a quorum loss in which some replicas are closed on running nodes. Each replica's reason explains how to reopen it. */
+/** Describes a quorum loss in which running nodes cannot open their replicas. Each node's reported reason explains the fix. */
 function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterObservation) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)

@@ -14,7 +14,7 @@ export interface AddressRelocatorOptions extends ComponentOptions {
   readonly changed: () => void
 }
 
-/** How many polls to try one address before switching to the other. This must outlast a connection attempt and its backoff. */
+/** How many polls to dial a node's new address before trying its old one, and vice versa. Must outlast a connect attempt and backoff. */
 const POLLS_PER_ADDRESS = 5
 
 /**
@@ -31,7 +31,7 @@ export class AddressRelocator {
 
   constructor(private readonly options: AddressRelocatorOptions) {}
 
-  /** Whether this node runs at its new address while `_admin` still has the old one. */
+  /** Whether this node runs at its new address while `_admin` still records the old address. */
   get isMoving(): boolean {
     const { ownId, isJournalLost } = this.options.admin
     return (
@@ -66,8 +66,8 @@ export class AddressRelocator {
   }
 
   /**
-   * Maps each member id to its current node name. A group records a rename later than `_admin` does, and may need the renamed member to
-   * commit it.
+   * Maps each member id to its current node name. A context's Raft group records a rename later than `_admin` does, and may need the
+   * renamed member's vote to commit that record.
    */
   nodesOfMembers(): ReadonlyMap<number, string> {
     const { nodes, groups } = this.options.admin.metadata
@@ -108,8 +108,8 @@ export class AddressRelocator {
   }
 
   /**
-   * Sends the idempotent `moveNode` change to every connected node, because a leader that knows only the old address cannot reach this
-   * node.
+   * Sends the idempotent `moveNode` change to every connected node. This node may not know who leads `_admin`, because a leader that has
+   * only the old address cannot reach it.
    */
   async #submitMove(): Promise<void> {
     const { admin, changes, rpc, connected, log } = this.options
@@ -126,7 +126,7 @@ export class AddressRelocator {
     this.#isSubmitting = false
   }
 
-  /** Takes a checkpoint before announcing completion, because a restart needs the file until a checkpoint has the new addresses. */
+  /** Takes a checkpoint before logging completion. Until a checkpoint contains the new addresses, a restart still needs `recovery.json`. */
   async #finish(): Promise<void> {
     const { admin, eventStore, recoveryFile, log } = this.options
     this.#addresses = new Map()

@@ -32,7 +32,7 @@ export interface AutoclusterOptions {
   readonly policy: BootstrapPolicy
   readonly clock: Clock
   readonly log: Logger
-  /** Called with the reason why the node has not joined yet, and with undefined once it has. */
+  /** Called with the reason why the node has not joined yet. Called with undefined once the node has joined. */
   readonly onWaiting: (reason: string | undefined) => void
 }
 

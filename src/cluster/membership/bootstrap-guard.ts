@@ -23,10 +23,9 @@ export interface BootstrapPolicy {
 const CALLER_VALID_MS = 10_000
 
 /**
- * Prevents an empty `autocluster.first` node from bootstrapping a second cluster, and limits the impact of a split brain if it does (ADR
- * 26). Unreachable peers are indistinguishable from no peers, so a bootstrap is provisional. If a cluster that lists this node connects
- * before anything has been stored, the node discards its own cluster. If it connects later, the node rejects appends until an operator
- * intervenes.
+ * Prevents an empty `autocluster.first` node from bootstrapping a second cluster, and limits the impact of a split brain (ADR 26). The node
+ * cannot tell unreachable peers from no peers, so every bootstrap is provisional. Its original cluster may still connect later. If the node
+ * has stored nothing by then, it discards the cluster that it bootstrapped. Otherwise it rejects appends until an operator intervenes.
  */
 export class BootstrapGuard {
   /** Called after a provisional cluster has been discarded, so that the node can join the existing one. */
@@ -45,7 +44,7 @@ export class BootstrapGuard {
     })
   }
 
-  /** The name of a node in another cluster that lists this node as a member and has recently connected to it. */
+  /** The name of a recently connected node whose cluster is not this node's cluster, but still lists this node as a member. */
   get rival(): string | undefined {
     const caller = this.#caller
     if (caller === undefined || this.options.admin.metadata.cluster === undefined) return undefined
@@ -60,7 +59,7 @@ export class BootstrapGuard {
 
   /**
    * Looks for an existing cluster that this empty node must join. Resolves with the address of a member, or with undefined if the node may
-   * bootstrap a new cluster. Rejects with an explanation for operators while that is uncertain.
+   * bootstrap a new cluster. Rejects with an explanation for operators if it cannot tell whether a cluster exists.
    */
   async findCluster({ peers, mayTakeOver }: BootstrapPolicy): Promise<PeerAddress | undefined> {
     const states = await Promise.all(peers.map(peer => this.#probe(peer)))
@@ -82,8 +81,8 @@ export class BootstrapGuard {
   }
 
   /**
-   * Runs `bootstrap`, and records that the cluster was bootstrapped automatically. If the node crashes in between, `open` completes the
-   * record.
+   * Runs `bootstrap`, and then writes marker files to record that the cluster was bootstrapped automatically. If the node crashes between
+   * the two steps, `open` writes the markers.
    */
   async bootstrapProvisionally(bootstrap: () => Promise<void>): Promise<void> {
     await this.options.markers.set('founding', '')
@@ -186,8 +185,8 @@ export class BootstrapGuard {
   }
 
   /**
-   * Asks a peer whether it is in a cluster. A host name that does not exist counts as an empty node, so that the pods of a StatefulSet can
-   * start one after another. Any other DNS failure is inconclusive.
+   * Asks a peer whether it is in a cluster. A peer whose host name does not exist is treated as empty, so that the pods of a StatefulSet
+   * can start one after another. Any other DNS failure is inconclusive.
    */
   async #probe(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
     const { resolve, rpc, node } = this.options
@@ -203,7 +202,7 @@ export class BootstrapGuard {
   }
 }
 
-/** Hashes everything that an operator can change, and omits what the node and its clients record automatically. */
+/** Hashes the metadata that an operator can change. Fields that the node or its clients update automatically are excluded. */
 function metadataFingerprint({ cluster, nodes, groups, contexts, access }: ClusterMetadata): string {
   const settings = contexts.map(({ contextId, metaData, dcb }) => [contextId, metaData, dcb])
   const text = JSON.stringify([cluster, nodes.length, groups.map(({ name }) => name), settings, access])

@@ -8,7 +8,7 @@ export interface PendingChangeFacts extends Omit<LeaderView, 'sinceMs'> {
   readonly waitsFor: string
   /** The members that cannot be removed yet, because they may hold the last copy of old events. */
   readonly needed: readonly Member[]
-  /** A counter that increases while other members fetch those events. */
+  /** A counter that increases while other members fetch the old events from the `needed` members. */
   readonly oldEventsHeld: number
   /** Why the last proposal failed, if it did. */
   readonly proposalFailure: string | undefined
@@ -18,7 +18,7 @@ export interface PendingChangeFacts extends Omit<LeaderView, 'sinceMs'> {
 export interface ChangeProgress {
   /** A fingerprint that changes whenever the membership change advances. */
   readonly fingerprint: string
-  /** When the fingerprint last changed, on the monotonic clock. */
+  /** Monotonic time at which the fingerprint last changed. */
   readonly atMs: number
 }
 
@@ -29,7 +29,7 @@ const TRANSFER_FAILURES_TO_REPORT = 3
 /** Proposals are retried several times a second and also fail during elections, so only sustained failure is reported. */
 const FAILING_PROPOSALS_MS = 10_000
 const NO_PROGRESS_MS = 60_000
-/** A longer timeout, because fetching old events shows progress only once per segment. */
+/** Longer than `NO_PROGRESS_MS`, because fetching old events shows progress only once per segment. */
 const NO_OLD_EVENTS_MS = 5 * 60_000
 const OR_REVERT = 'or revert the change'
 
@@ -43,8 +43,8 @@ export function trackProgress(
   // Ignore members that are caught up: their match index advances with every append, regardless of the change.
   const behind = peers.filter(peer => !hasCaughtUp(peer, facts) && peer.isActive).map(({ match }) => match)
   const fingerprint = JSON.stringify([membership.members, membership.conf.outgoing, behind, oldEventsHeld])
-  // A state transfer counts as progress. A stalled one times out and counts as a failure; one that has not started is queued behind other
-  // contexts.
+  // A pending state transfer is treated as progress. If the transfer stalls, it times out and is reported as a transfer failure. If it has
+  // not started yet, it is merely queued behind other contexts.
   const isCatchingUp = peers.some(({ isActive, state }) => isActive && state !== 'replicate')
   return before?.fingerprint === fingerprint && !isCatchingUp ? before : { fingerprint, atMs: nowMs }
 }

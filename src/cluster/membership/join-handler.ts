@@ -47,7 +47,7 @@ export class JoinHandler {
     }
   }
 
-  /** Assigns new member ids, in its old roles, to a node that has lost its journal. A node that was removed cannot rejoin this way. */
+  /** Assigns new member ids to a node that has lost its journal. The node keeps its roles. A removed node cannot rejoin this way. */
   async readmit({ node, member, rulesMax = 1 }: RejoinRequest): Promise<RejoinResponse> {
     const { metadata, isJournalLost } = this.options.admin
     if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has also lost its journal')
@@ -102,7 +102,7 @@ async function admit(
     await sequencer.readBarrier?.(ADMIN_GROUP)
     rejectEmptySecondary(admin.metadata, node.name)
   }
-  // Wait until the registration is applied locally. An older record would have an id that was removed, or whose votes the node has lost.
+  // Wait until this node has applied the registration. A stale record would hold an id that was removed or whose votes are lost.
   if (
     callerCluster === undefined &&
     !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: clock.now() }))
@@ -122,9 +122,9 @@ async function admit(
 }
 
 /**
- * Rejects the automatic rejoin of an empty SECONDARY, because an unmounted volume looks like a new disk. Primaries would offload to the
- * bare mount point, and mounting the volume would then hide the only copy of those events. Only an operator can distinguish the two cases
- * (ADR 25).
+ * Rejects the automatic rejoin of an empty SECONDARY, because an unmounted volume looks like a new disk. Primaries would offload events to
+ * the bare mount point, and mounting the volume later would hide the only copy of those events. Only an operator can tell an unmounted
+ * volume from a new disk (ADR 25).
  */
 function rejectEmptySecondary(metadata: ClusterMetadata, name: string): void {
   const contexts = metadata.contexts

@@ -31,7 +31,7 @@ export class LocalNodeRecord {
   /** Submits a change in the background if the record is missing or out of date. */
   update(): void {
     const { admin, changes, describe, randomId, log } = this.options
-    // An update would record the new journal under the old member id, whose votes were lost with the old journal.
+    // An update would associate the new journal with the old member id, although that member's votes were lost with the old journal.
     if (admin.isJournalLost || this.options.isMoving()) return
     const node = describe()
     const { current } = this

@@ -7,7 +7,7 @@ export interface LeaderView {
   /** The index of the last entry in the leader's log. */
   readonly last: number
   readonly peers: readonly PeerStatus[]
-  /** When this leader first saw the desired members, on the monotonic clock. A member that died earlier may still appear active. */
+  /** Monotonic time at which this leader first observed the desired membership. A member that died before then may still appear active. */
   readonly sinceMs: number
 }
 
@@ -23,8 +23,8 @@ export type MembershipStep =
 const LAG_MAX = 1000
 
 /**
- * Ranks the roles by what a missing member can block: 2 for elections and appends, 1 for appends, 0.5 for reads of old events, 0 for
- * nothing.
+ * Ranks each role by what is blocked when a member in that role is unavailable: 2 for elections and appends, 1 for appends, 0.5 for reads
+ * of old events, and 0 for nothing.
  */
 const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.5, MESSAGING_ONLY: 0 }
 
@@ -69,7 +69,7 @@ export function nextStepRetaining(
   view: LeaderView
 ): MembershipStep {
   const { membership } = view
-  // `nextStep` cannot apply this rule itself, because each needed member replaces its node's desired member in the list passed below.
+  // `nextStep` cannot apply `mustLeadMeanwhile` itself: in the list passed below, each needed member replaces its node's desired member.
   const mustStay = (member: Member) =>
     needed.length > 0 &&
     !needed.some(({ id }) => id === member.id) &&
@@ -93,7 +93,7 @@ function renames(desired: readonly Member[], { members }: Membership): MemberCha
   })
 }
 
-/** Removes one dead member. This comes first, because other steps may be waiting for it. */
+/** Removes one dead member. This step runs early, because other steps may be waiting for the dead member. */
 function removalOfDead(
   dead: readonly Member[],
   desired: readonly Member[],
@@ -117,7 +117,8 @@ function promotion(desired: readonly Member[], view: LeaderView): MemberChange[]
 }
 
 /**
- * Returns whether an active member is waiting to become a PRIMARY. Removals wait for it, because it may be replacing a departing member.
+ * Returns whether an active member is waiting to become a PRIMARY. Removals are deferred until the promotion, because the new primary may
+ * be replacing a departing member.
  */
 function isPrimaryJoining(desired: readonly Member[], { membership, peers }: LeaderView): boolean {
   return desired.some(
@@ -139,7 +140,7 @@ function departure(
   const demoted = desired.filter(member => rankChange(membership, member) < 0)
   const candidates = [...departing, ...demoted].filter(member => mayLeave(member, desired, view))
   const primaries = desired.filter(({ role }) => role === 'PRIMARY')
-  // A member that became the last primary could never be replaced by a new member on the same node, so remove it while others remain.
+  // First remove a member whose node is desired under a new id. If it became the last primary, it could never be replaced.
   const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
     ? undefined
     : candidates.find(({ node }) => primaries.some(member => member.node === node))
@@ -152,7 +153,7 @@ function departure(
   return removal(next, desired, membership)
 }
 
-/** Removes a member. If its node is desired under a new id, the same change adds that member. */
+/** Removes a member. If its node should be a member under a new id, the same change adds the new member. */
 function removal(member: Member, desired: readonly Member[], membership: Membership): MemberChange[] {
   const successor = desired.find(
     ({ node, id }) => node === member.node && roleOf(membership, { id }) === undefined
@@ -170,8 +171,8 @@ function mayLeave(member: Member, desired: readonly Member[], view: LeaderView):
 }
 
 /**
- * Returns whether `member` must stay because every other primary is on the node of the only desired primary, under an old id. A node has at
- * most one replica per group, so `member` has to lead while the old replica is removed and the new one catches up.
+ * Returns whether `member` must stay to lead the group temporarily. This happens when the only desired primary and the only other current
+ * primary are on the same node. A node has one replica per group, so its old replica must be removed before the new one can catch up.
  */
 function mustLeadMeanwhile(member: Member, desired: readonly Member[], membership: Membership): boolean {
   const [next, ...more] = desired.filter(({ role }) => role === 'PRIMARY')
@@ -180,10 +181,7 @@ function mustLeadMeanwhile(member: Member, desired: readonly Member[], membershi
   return others.length > 0 && others.every(({ id, node }) => node === next.node && id !== next.id)
 }
 
-/**
- * Returns whether the group would still have a quorum without this member, that is, whether a majority of the other primaries is
- * responding.
- */
+/** Returns whether the group would still have a quorum without this member: a majority of the other primaries must be responding. */
 function hasQuorumWithout({ membership, peers, sinceMs }: LeaderView, { id, role }: Member): boolean {
   if (role !== 'PRIMARY' && roleOf(membership, { id }) !== 'PRIMARY') return true
   const others = membership.members.filter(member => member.role === 'PRIMARY' && member.id !== id)
@@ -206,7 +204,8 @@ function rankChange(membership: Membership, member: Member): number {
 }
 
 /**
- * Returns whether a member is still receiving the events, so that its role is not yet in effect. A dead member does not delay the change.
+ * Returns whether a member is still receiving the events, so that its role is not yet in effect. Returns false for a dead member, which
+ * must not delay the change.
  */
 function isCatchingUp({ id }: Member, { peers }: LeaderView): boolean {
   return peers.some(peer => peer.id === id && peer.isActive && peer.state !== 'replicate')

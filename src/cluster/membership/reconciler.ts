@@ -16,7 +16,7 @@ import { type MembershipStep, nextStepRetaining } from './next-step.js'
 export interface MembershipReconcilerOptions extends ComponentOptions {
   /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
   readonly needed: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
-  /** Returns a counter that increases while other members fetch those events. */
+  /** Returns a counter that increases while other members fetch the old events from the `needed` members. */
   readonly oldEventsHeld: (context: ContextRecord) => number
   /** Reports to `_admin` that these `[context id, revision]` pairs have taken effect. */
   readonly report: (revisions: readonly (readonly [number, number])[]) => Promise<void>
@@ -27,7 +27,7 @@ interface PendingChange {
   readonly context: string
   readonly revision: number
   readonly term: number
-  /** When this leader first saw the revision, on the monotonic clock. */
+  /** Monotonic time at which this leader first observed the revision. */
   readonly sinceMs: number
   waitsFor?: string | undefined
   proposalFailure?: string | undefined
@@ -41,12 +41,12 @@ const STALE_METADATA: MembershipStep = {
   for: 'the leader to receive the latest cluster configuration'
 }
 const POLL_MS = 250
-/** The maximum number of concurrent membership changes, so that a node joining many groups does not stall them all. */
+/** The maximum number of concurrent membership changes, so that a node joining many groups does not stall all those groups at once. */
 const CHANGES_MAX = 256
 
 /**
  * Reconciles the actual members of every group that this node leads with the desired members. It is level-triggered and persists no tasks:
- * after a crash, the next leader compares the two again and continues.
+ * after a crash, the next leader compares the actual and desired members again and continues from there.
  */
 export class MembershipReconciler {
   readonly #changing = new Set<number>()
@@ -64,9 +64,7 @@ export class MembershipReconciler {
     )
   }
 
-  /**
-   * Describes what a context's membership change is waiting for. Returns undefined if it is not waiting, or if this node is not the leader.
-   */
+  /** Describes what a context's membership change is waiting for. Undefined if no change is waiting or this node is not the leader. */
   waitsFor(contextId: number): string | undefined {
     return this.#pending.get(contextId)?.waitsFor
   }
@@ -134,7 +132,7 @@ export class MembershipReconciler {
   ): { step: MembershipStep; needed?: readonly Member[] } {
     const metadata = this.options.metadata()
     if (this.#changing.has(context.group)) return { step: PREVIOUS_CHANGE }
-    // This node's metadata is stale. Acting on it would remove members that were added later, and a removed id can never rejoin.
+    // An unknown id means stale metadata. Acting on it would remove recently added members, and a removed id can never rejoin.
     if (status.membership.members.some(({ id }) => !metadata.hasAssignedId(id)))
       return { step: STALE_METADATA }
     const needed = this.options.needed(context, status.membership.members)
@@ -162,7 +160,7 @@ export class MembershipReconciler {
       change.proposalFailure = undefined
       log.info({ context: name, changes: changes.map(describe) }, 'membership changed')
     } catch (error) {
-      // This also happens when leadership changes first. The new leader then continues the change.
+      // The proposal also fails if leadership changes before it commits. The new leader then continues the change.
       change.proposalFailure = reasonOf(error)
       log.debug({ context: name, reason: change.proposalFailure }, 'failed to change membership; retrying')
     } finally {

@@ -81,7 +81,7 @@ export class RecoveryFile {
     return addresses
   }
 
-  /** Throws if this node's entry contradicts the client address in its properties, since the properties are what clients are given. */
+  /** Throws if this node's entry contradicts the client address in its properties. Clients always get the address from the properties. */
   checkClientAddress(node: NodeDescription): void {
     const entry = this.#entries.find(({ name }) => name === node.name)
     const started = { hostName: node.host, grpcPort: node.grpcPort, httpPort: node.httpPort }

@@ -11,13 +11,13 @@ export interface RejoinerOptions extends ComponentOptions {
 }
 
 const RETRY_MS = 250
-/** A healthy cluster responds within this time, so the log suggests quorum-loss recovery only after it has passed. */
+/** Delays the log line that suggests quorum-loss recovery. A healthy cluster responds within this time. */
 const FIRST_LOG_DELAY_MS = 5000
 const REPEAT_LOG_MS = 60_000
 
 /**
- * Obtains a new member id for a node that has lost its journal, and with it the votes that it cast under its old ids. Until a quorum of
- * `_admin` has assigned the id, no group runs on this node and its state and events are left untouched, because they may be the last copy.
+ * Obtains a new member id for a node that has lost its journal, and therefore the record of its votes. No group runs on this node until a
+ * quorum of `_admin` has assigned the id. Meanwhile its state and events are left untouched, because they may be the last copy.
  */
 export class Rejoiner {
   #lastFailure = 'no other node has responded yet'
@@ -38,7 +38,7 @@ export class Rejoiner {
     return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#lastFailure}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-a-data-directory.md)`
   }
 
-  /** Whether the new id has yet to take effect in some group. Continuing a rolling restart before then would cost the quorum. */
+  /** Whether some group has not yet applied the new member id. Restarting another node during this time would cause quorum loss. */
   get isInProgress(): boolean {
     const { isJournalLost, metadata, ownId } = this.options.admin
     if (this.#position === undefined || ownId === undefined) return false
@@ -49,7 +49,7 @@ export class Rejoiner {
     })
   }
 
-  /** Requests a new id from the other nodes, round-robin, until one responds. `position` is that of the last `_admin` checkpoint. */
+  /** Requests a new id from the other nodes, round-robin, until a node responds. `position` comes from the last `_admin` checkpoint. */
   start(position: GroupPosition): void {
     const { clock, log } = this.options
     log.warn(

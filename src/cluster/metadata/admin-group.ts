@@ -32,7 +32,7 @@ export type MembershipState =
       readonly member: number
       readonly nodes: Readonly<Record<string, PeerAddress>>
     }
-  /** The node has been removed from the cluster and is removing its replicas. `asNew`: it returns to the uninitialised state afterwards. */
+  /** The node has been removed from the cluster and is removing its replicas. If `asNew` is set, it is uninitialised afterwards. */
   | { readonly kind: 'leaving'; readonly cluster: string | undefined; readonly asNew?: boolean }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
@@ -92,7 +92,7 @@ export class AdminGroup {
     return this.#corruption
   }
 
-  /** Whether the journal is lost. If so, the metadata is that of the last checkpoint, and the group is stopped until `resumeWithNewId`. */
+  /** Whether the journal is lost. If so, the metadata comes from the last checkpoint, and the group is stopped until `resumeWithNewId`. */
   get isJournalLost(): boolean {
     return this.#isJournalLost
   }
@@ -135,7 +135,7 @@ export class AdminGroup {
   }
 
   /**
-   * Returns the kinds and fields in `change` that some node may not support. Such a node would skip them, and its metadata would diverge.
+   * Returns the kinds and fields in `change` that some node may not support. An older node would skip them, and its metadata would diverge.
    */
   unsupportedFieldsIn(change: MetadataChange): readonly string[] {
     return fieldsNewerThan(this.#featureVersion, change, this.options.schema)
@@ -185,7 +185,7 @@ export class AdminGroup {
   /** Starts the log of a new cluster with this node as its only member. */
   async bootstrap(): Promise<void> {
     if (this.#isRunning) return
-    // Clear the stored state, or the next startup would mistake the new log for a leftover of the cluster that this node has left.
+    // Clear the stored membership state. Otherwise the next startup would mistake the new log for a leftover of the previous cluster.
     if (this.#membershipState !== undefined) await this.#write(START, {})
     await this.#start(START)
   }
@@ -201,8 +201,8 @@ export class AdminGroup {
   }
 
   /**
-   * Restarts the group under a new member id after the journal was lost. The id is persisted before the log is created, because a restart
-   * that found a log would otherwise use the old id.
+   * Restarts the group under a new member id after the journal was lost. The id is persisted before the log is created. In the opposite
+   * order, a restart after a crash would find the new log and run it under the old id.
    */
   async resumeWithNewId(position: GroupPosition, createLog: () => Promise<void>): Promise<void> {
     await this.#write(
@@ -252,7 +252,7 @@ export class AdminGroup {
     await this.options.sequencer.start(ADMIN_GROUP, this.#machine(), position)
   }
 
-  /** Removes the empty log of a node that was started but never initialised. That log would prevent it from joining a cluster. */
+  /** Removes the empty log of a node that was started but never initialised. The log would prevent the node from joining a cluster. */
   #removeEmptyLog(): void {
     if (!this.#isRunning) return
     this.#isRunning = false
@@ -288,7 +288,7 @@ export class AdminGroup {
     }
   }
 
-  /** Applies a committed change. Every node then reconciles itself, and the proposer's response waits until its own node has done so. */
+  /** Applies a committed change and reconciles this node. On the proposing node, the response waits for that reconciliation. */
   #apply({ index, data }: CommittedEntry): Promise<number> | ServerError | number {
     const { cluster, contexts, access } = this.#metadata
     const rejection = this.#metadata.apply(JSON.parse(data.toString('utf8')) as MetadataChange)
@@ -333,7 +333,7 @@ export class AdminGroup {
   #cut(): CheckpointCut | undefined {
     const position = this.options.sequencer.applied(ADMIN_GROUP)
     const isSame = position.index <= this.#checkpointedIndex
-    // Startup removes the log of a node that was never initialised, and a checkpoint would be left behind.
+    // Never checkpoint an uninitialised node. Startup removes its empty log, which would leave a checkpoint without a log.
     const isEmpty = !this.#metadata.initialised && this.#membershipState === undefined
     if (!this.#isRunning || isSame || isEmpty) return undefined
     return {

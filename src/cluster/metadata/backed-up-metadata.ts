@@ -36,7 +36,7 @@ export class BackedUpMetadata {
     this.member = memberIdAt(position)
   }
 
-  /** The contexts that the node which wrote the checkpoint should have a replica of. */
+  /** The contexts that should have had a replica on the backed-up node. */
   get storedContexts(): ContextRecord[] {
     const own = this.state.nodes.find(({ member }) => member === this.member)
     const isOwn = ({ node, role }: Member) => node === own?.name && storesEvents(role)

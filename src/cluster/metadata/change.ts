@@ -108,7 +108,7 @@ export type MetadataChange =
       readonly cluster: string
       readonly member: number
       readonly node?: string
-      /** The survivor's member ids, by Raft group, in contexts that it was being removed from but still has a replica of. */
+      /** Maps Raft group to the survivor's member id, for contexts in which its removal was pending but its replica still exists. */
       readonly copies?: Readonly<Record<number, number>>
       readonly recovery?: RecoveryDecision
     }

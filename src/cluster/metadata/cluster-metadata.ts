@@ -39,7 +39,7 @@ const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs:
 export class ClusterMetadata {
   #state: MetadataState
 
-  /** Creates the metadata from a checkpointed `snapshot()`, which an earlier release may have written, or empty if there is none. */
+  /** Restores the metadata from a checkpointed `snapshot()`, possibly from an earlier release. Without a snapshot, it starts empty. */
   constructor(restored?: unknown) {
     this.#state =
       restored === undefined ? EMPTY_STATE : upgradeLegacyState(restored as Partial<MetadataState>)
@@ -67,7 +67,7 @@ export class ClusterMetadata {
     return this.#state.contexts
   }
 
-  /** The applications and users. The object keeps its identity until one of them changes. */
+  /** The applications and users. Returns the same object until an application or user changes. */
   get access(): AccessState {
     return this.#state.access ?? EMPTY_ACCESS_STATE
   }
@@ -114,9 +114,9 @@ export class ClusterMetadata {
   }
 
   /**
-   * Returns whether a context with this name, and this directory if given, has ever existed. The context id in a directory label or
-   * quarantine note is not enough to identify a tombstone: a node that has lost its journal may have metadata older than its event files,
-   * and then assigns the same id again.
+   * Returns whether a context with this name, and with this directory if given, has ever existed. Callers check this before trusting the
+   * context id in a directory label or quarantine entry. After a journal loss, a node's metadata may be older than its event files, so the
+   * same id may have been assigned twice.
    */
   hasEverHad(name: string, directory?: string): boolean {
     const generations = Object.hasOwn(this.#state.generations, name) ? this.#state.generations[name]! : 0
@@ -144,7 +144,7 @@ export class ClusterMetadata {
     ]
   }
 
-  /** Returns whether this member id has been assigned. If not, it comes from a change that this node has not applied yet. */
+  /** Returns whether this member id has been assigned. An unassigned id comes from a change that this node has not applied yet. */
   hasAssignedId(member: number): boolean {
     return member < this.#state.nextMember
   }
@@ -153,7 +153,7 @@ export class ClusterMetadata {
    * Returns whether the node was registered under this id and has since been removed, even if it never became a Raft member of `_admin`.
    */
   wasNodeRemoved(name: string, id: number): boolean {
-    // The bootstrap member's id counts as assigned from the outset, even on a node that has no metadata yet.
+    // `hasAssignedId` is always true for the bootstrap member's id, even on a node that has no metadata yet.
     if (this.nodes.length === 0) return false
     return this.hasAssignedId(id) && !this.nodes.some(node => node.member === id || node.name === name)
   }

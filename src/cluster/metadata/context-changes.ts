@@ -7,7 +7,7 @@ import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names
 import { withInitialStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, ContextSettings, MetadataState } from './records.js'
 
-/** Limits on automatically balanced processors. Clients control these entries, and every node holds them in memory. */
+/** Limits on automatically balanced processors. They are needed because clients add the entries, and every node holds them in memory. */
 const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
 
@@ -59,7 +59,7 @@ export function balanceProcessor(
   const others = (record.balanced ?? []).filter(
     one => one.name !== name || one.tokenStoreIdentifier !== tokenStoreIdentifier
   )
-  // Evict the oldest entry: an in-memory token store gets a new identifier on every start, and stale entries are never removed otherwise.
+  // Evict the oldest entry at the limit. Stale entries accumulate, because an in-memory token store gets a new id on every start.
   const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
   return withUpdate(state, record, { balanced })
 }
@@ -101,7 +101,7 @@ function withUpdate(
   return { ...state, contexts: replaceItem(state.contexts, record, { ...record, ...fields }) }
 }
 
-/** Creates the context's replication group if it does not exist. Otherwise `roles` is ignored, because scripts send it either way. */
+/** Creates the context's replication group if needed. If the group exists, `roles` is ignored, because scripts always send that field. */
 function withGroupFor(
   state: MetadataState,
   { replicationGroup: name, roles = [], atMs = 0 }: ChangeOfKind<'createContext'>

@@ -60,8 +60,8 @@ export function ignoredProperties(properties: Properties): string[] {
 }
 
 /**
- * Derives a context's retention policy from its properties. `defaultMs` applies only to offloading, never to deletion. A retention time
- * that is invalid or has no unit disables deletion; an earlier release, or two concurrent changes, may have let such a value through.
+ * Derives a context's retention policy from its properties. `defaultMs` applies only to offloading, never to deletion. Deletion is disabled
+ * if the retention time is invalid or has no unit. An earlier release or two concurrent changes can store a value like that.
  */
 export function retentionPolicy(
   properties: Properties,
@@ -99,8 +99,8 @@ function deletionConfigError(properties: Properties): string | undefined {
 }
 
 /**
- * Parses a retention time. A list has one duration per storage tier, and yields their sum. `6M` is rejected: it looks like months but means
- * minutes.
+ * Parses a retention time. For a list with one duration per storage tier, returns the sum. `6M` is rejected, because it looks like months
+ * but means minutes.
  */
 function parseRetentionMs(text: string): number | undefined {
   const times = parseList(text).map(item => (/^\+?\d+M$/.test(item) ? -1 : (parseDuration(item, 'ms') ?? -1)))

@@ -2,7 +2,7 @@ import type { Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from './cluster-metadata.js'
 import type { ContextRecord } from './records.js'
 
-/** What the connected nodes report about a context's replicas, as far as its first election is concerned. */
+/** What the connected nodes report about a context's progress towards its first election. */
 export interface FirstElectionFacts {
   /** Whether any replica has an entry from an elected leader. */
   readonly hasHadLeader: boolean
@@ -11,9 +11,9 @@ export interface FirstElectionFacts {
 }
 
 /**
- * Returns a context that the change from `before` to `after` would leave without a quorum for its first election, together with the initial
- * members that it still needs. An initial member that is no longer desired keeps an existing replica and votes until the group removes it.
- * However, it never creates a replica, because it might already have had and lost one under the same id (Raft §5.2: one vote per term).
+ * Finds a context that could no longer elect its first leader after the change from `before` to `after`. Also returns the initial members
+ * that the election needs. A removed initial member keeps voting with an existing replica until the group drops it, but never creates a new
+ * replica. It might have voted with an earlier replica under the same id, and Raft allows one vote per term (§5.2).
  */
 export function findContextWithoutFirstQuorum(
   before: ClusterMetadata,

@@ -6,19 +6,16 @@ type Marker =
   | 'continuing'
   /** Another node has recovered the cluster without this node, which is now fenced. */
   | 'superseded'
-  /** This node is about to bootstrap a cluster automatically. The cluster has no id yet, so the marker is stored with an empty one. */
+  /** This node is about to bootstrap a cluster automatically. The cluster has no id yet, so the file name contains an empty id. */
   | 'founding'
   /** This node bootstrapped the cluster automatically. */
   | 'founded'
   /** The bootstrap is provisional. Instead of a cluster id, this marker carries a fingerprint of the metadata right after the bootstrap. */
   | 'provisional'
-  /** Split brain: this node bootstrapped the cluster although it is a member of another one. */
+  /** Split brain: this node bootstrapped the cluster although it is a member of another cluster. */
   | 'split'
 
-/**
- * Empty files named `<marker>.<cluster id>` that record a cluster's state across restarts. A marker applies only to the cluster that it
- * names.
- */
+/** Empty files named `<marker>.<cluster id>` that record a cluster's state across restarts. Each applies only to the named cluster. */
 export class MarkerFiles {
   constructor(
     private readonly fs: FileSystem,

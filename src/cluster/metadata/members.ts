@@ -69,7 +69,7 @@ export function createMembers(roles: readonly NodeAndRole[], firstId: number): M
   }))
 }
 
-/** Adds a node to a group, or changes its role. `id` is used if the member is new, or if it changes to or from MESSAGING_ONLY. */
+/** Adds a node to a group, or changes its role. The member gets `id` only if it is new, or changes to or from MESSAGING_ONLY. */
 export function withMember(
   group: GroupRecord,
   { node, role, id, atMs }: { node: string; role: GroupRole; id: number; atMs: number }
@@ -108,7 +108,6 @@ export function replaceItem<T>(list: readonly T[], old: T, replacement: T): T[] 
   return list.map(item => (item === old ? replacement : item))
 }
 
-/** Returns a copy of the records, sorted by name. */
 export function sortedByName<T extends { readonly name: string }>(records: readonly T[]): T[] {
   return records.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }

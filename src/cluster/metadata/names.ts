@@ -36,8 +36,8 @@ export function nextGeneration(generations: Readonly<Record<string, number>>, na
 }
 
 /**
- * Returns the name of a context's directory in the event storage, which is the same on all nodes. If other files on a node already use that
- * name, the node's event store picks a different one.
+ * Returns the name of a context's directory in the event storage. The name is the same on all nodes, except where unrelated files already
+ * use it. On that node, the event store picks a different name.
  */
 export function directoryName(name: string, generation: number): string {
   const base = DEVICE.test(name) ? `context.${name}` : name

@@ -53,7 +53,7 @@ function adopt(state: MetadataState, cluster: string, node: NodeDescription): Me
 
 /**
  * Adds a node to the cluster and to all requested groups in a single, idempotent change. A known node with a different disk keeps its roles
- * but gets new member ids, because it has lost the votes and entries that it acknowledged under the old ones.
+ * but gets new member ids, because it has lost the votes and entries that it acknowledged under its old ids.
  */
 export function registerNode(state: MetadataState, change: ChangeOfKind<'registerNode'>): MetadataState {
   const { node, contexts, atMs } = change
@@ -101,8 +101,8 @@ export function updateNodeRecord(
 }
 
 /**
- * Changes a node's name and internal address. Another node may still be recorded at that address, because nodes that swap addresses report
- * one at a time.
+ * Changes a node's name and internal address. Another node may still be recorded at the new address, because two nodes that swap addresses
+ * record their moves one at a time.
  */
 export function moveNode(
   state: MetadataState,
@@ -160,7 +160,7 @@ export function recoverFromQuorumLoss(
   state: MetadataState,
   { cluster, member, node: ownName, copies = {}, recovery }: ChangeOfKind<'continueAlone'>
 ): MetadataState {
-  // A survivor that was just assigned a new id may not have the entry that assigned it.
+  // Fall back to the name. A survivor that has just received a new id may not have the log entry that assigned the id.
   const survivor =
     state.nodes.find(node => node.member === member) ?? state.nodes.find(node => node.name === ownName)
   if (survivor === undefined)

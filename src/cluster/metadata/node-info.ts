@@ -13,7 +13,7 @@ export interface NodeInfo {
   /** The host name that other nodes connect to. */
   readonly internalHostName: string
   readonly grpcInternalPort: number
-  /** Whether this is the local node or is connected to it. A node that has lost its data counts as disconnected until it rejoins. */
+  /** True for the local node and its connected peers. A node that has lost its data is reported as disconnected until it rejoins. */
   readonly connected: boolean
   readonly tags: Readonly<Record<string, string>>
 }

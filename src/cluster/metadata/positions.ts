@@ -3,14 +3,14 @@ import { BOOTSTRAP_MEMBER_ID, type ContextRecord, storesEvents } from './records
 
 const EMPTY_CONF = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
-/** Returns the membership of a new member that is waiting for a leader to add it, and knows no other members yet. */
+/** Returns the membership of a new member that knows no other members yet and is waiting for a leader to add it. */
 export function pendingMembership(id: number): Membership {
   return { self: id, conf: EMPTY_CONF, members: [] }
 }
 
 /**
- * Returns the membership with which a member starts its log. All initial members start with the same one, regardless of when they start;
- * later members wait for the leader to add them. Returns undefined if the context was created on a single node without a node record.
+ * Returns the membership with which a member starts its log. All initial members get the same membership, whenever they start. Later
+ * members wait for the leader to add them. Returns undefined if the context was created on a single node without a node record.
  */
 export function initialMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
   if (founders === undefined) return id === BOOTSTRAP_MEMBER_ID ? undefined : pendingMembership(id)
@@ -28,7 +28,7 @@ export function initialMembership({ founders }: ContextRecord, { id }: Member): 
   }
 }
 
-/** Returns the same position for a new member id on the same node. That id is not in the group yet, so it waits for a leader to add it. */
+/** Returns the position with this node's member id replaced. The new member is not in the group yet, and waits for a leader to add it. */
 export function withMemberId(position: GroupPosition, id: number): GroupPosition {
   return { ...position, membership: { ...position.membership!, self: id } }
 }
@@ -49,21 +49,19 @@ export function asSoleMember(
   return { ...position, membership }
 }
 
-/** Returns whether this node's member had been added to the group at this position. */
+/** Returns whether the group's membership at this position includes this node's member id. */
 export function includesSelf({ membership }: GroupPosition): boolean {
   return membership?.members.some(({ id }) => id === membership.self) ?? false
 }
 
-/**
- * Returns this node's member id at a checkpoint. This is the only source of the id for a group that cannot run because its log is corrupt.
- */
+/** Returns this node's member id at a checkpoint. If a group cannot run because its log is corrupt, the id is available nowhere else. */
 export function memberIdAt(position: GroupPosition | undefined): number | undefined {
   return position?.membership?.self
 }
 
 /**
- * Returns whether a context's checkpoint was written before this node lost its journal. Member ids only increase, and a node is assigned
- * its `_admin` id when it registers a journal, so every id that it uses with the current journal is at least that high.
+ * Returns whether a context's checkpoint was written before this node lost its journal. A node gets a new `_admin` id with each new
+ * journal, and member ids only increase. A member id below the `_admin` id therefore belongs to an earlier journal.
  */
 export function predatesJournal(position: GroupPosition, idInAdmin: number | undefined): boolean {
   const id = memberIdAt(position)

@@ -2,7 +2,7 @@ import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 
-/** The member id of the node that bootstrapped the cluster, in `_admin` and in every group that existed before the node had a record. */
+/** The member id of the node that bootstrapped the cluster. It applies in `_admin`, and in every group that predates node records. */
 export const BOOTSTRAP_MEMBER_ID = 1
 
 /** A node name, and the node's role in a replication group. */
@@ -22,21 +22,20 @@ export interface NodeDescription {
   readonly internalHost: string
   readonly internalPort: number
   readonly tags: Readonly<Record<string, string>>
-  /** The identity of the node's journal, which distinguishes a node that has lost its disk from one that has merely restarted. */
+  /** The id of the node's journal. It changes when the node loses its disk, but not when the node merely restarts. */
   readonly disk: number
 }
 
 /** The name and internal address by which other nodes reach a node. */
 export type NodeAddress = Pick<NodeDescription, 'name' | 'internalHost' | 'internalPort'>
 
-/** A node as recorded in the cluster metadata. */
 export interface NodeRecord extends NodeDescription {
   /** The node's member id in `_admin`. */
   readonly member: number
   /**
-   * Set while the node is being removed. Maps each context id to the first membership revision without the node; the record is deleted once
-   * all of them have taken effect. Until then the node must remain reachable, because a membership change needs a quorum of the old
-   * members.
+   * Set while the node is being removed. Maps each context id to the first membership revision without the node. The node's record is
+   * deleted once all these revisions have taken effect. Until then the node must remain reachable, because a membership change needs a
+   * quorum of the old members.
    */
   readonly leaving?: Readonly<Record<number, number>>
 }
@@ -49,13 +48,12 @@ export interface GroupRecord {
   readonly revision: number
   /** The time of the last membership change, in milliseconds since the epoch. */
   readonly changedAtMs: number
-  /** Whether the group was created along with its first context. If so, it is deleted with its last one. */
+  /** Whether the group was created along with its first context. If so, it is deleted along with its last context. */
   readonly isImplicit: boolean
   /** The ids of removed members whose event stores are to be preserved. */
   readonly preserving?: readonly number[]
 }
 
-/** A context as recorded in the cluster metadata. */
 export interface ContextRecord {
   readonly name: string
   /** Unique within the cluster and never reused, even for a context with the same name. */
@@ -70,7 +68,7 @@ export interface ContextRecord {
   readonly dcb?: boolean
   /** The initial members of the Raft group. If absent, the only initial member was `BOOTSTRAP_MEMBER_ID`. */
   readonly founders?: readonly Member[]
-  /** The id of the deleted context whose preserved store the sole initial member starts from. */
+  /** Set if the context was initialised from a preserved store. Holds the id of the deleted context that the store belonged to. */
   readonly firstStore?: number
   /** The latest membership revision of the replication group that is known to have taken effect in this context. */
   readonly settled: number
@@ -87,13 +85,13 @@ export type ContextSettings = Pick<ContextRecord, 'name' | 'replicationGroup' | 
 export interface PreservedContext {
   readonly name: string
   readonly contextId: number
-  /** Whether it was a DCB context. Its stores may disagree, if their nodes missed a conversion or knew the context only from its label. */
+  /** Whether it was a DCB context. A store may record this wrongly, if its node missed a conversion or had only the directory label. */
   readonly dcb: boolean
-  /** The nodes that were its primaries. Empty if unknown because a membership change was in progress. */
+  /** The nodes that were its primaries. Empty if a membership change was in progress, because the primaries are then unknown. */
   readonly primaries: readonly string[]
 }
 
-/** The record that a context was recovered from quorum loss, leaving a single replica. */
+/** Describes a context's recovery from quorum loss, which left it with a single replica. */
 export interface ContextRecovery {
   /** The member id of the surviving replica. */
   readonly member: number
@@ -126,14 +124,14 @@ export interface PlannedRole {
   readonly node: string
   /** The role to assign. If absent, the node is removed from the group. */
   readonly role?: string
-  /** Set for the bootstrap node, which stands in as PRIMARY until a planned primary joins. */
+  /** Set for the bootstrap node, which is a temporary PRIMARY until a planned primary joins. */
   readonly isStandIn?: true
 }
 
 /** The desired state of a cluster, in the JSON form that checkpoints store. */
 export interface MetadataState {
   readonly initialised: boolean
-  /** The random id assigned at bootstrap. Absent before that, and on a standalone node initialised by an early release. */
+  /** The random id assigned at bootstrap. Absent before bootstrap, and on a standalone node initialised by an early release. */
   readonly cluster?: string
   readonly nextId: number
   readonly nextMember: number
@@ -151,11 +149,11 @@ export interface MetadataState {
   readonly preserved?: readonly PreservedContext[]
   /** The ids of all contexts that were ever preserved. Never pruned, because a node may learn of a deletion arbitrarily late. */
   readonly preservedIds?: readonly number[]
-  /** Removed members whose replicas were to be preserved, in contexts that have since been deleted. Those replicas are still preserved. */
+  /** Members that were removed with `preserve` from a context that was later deleted. The deletion does not erase their replicas. */
   readonly preservedMembers?: readonly { readonly contextId: number; readonly members: readonly number[] }[]
   /** The most recent quorum-loss recoveries, oldest first. */
   readonly recoveries?: readonly RecoveryRecord[]
-  /** The number of contexts that have had each name, so that each one gets its own directory. */
+  /** Counts the contexts that have ever had each name, so that a recreated context gets a new directory. */
   readonly generations: Readonly<Record<string, number>>
 }
 

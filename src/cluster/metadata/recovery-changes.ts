@@ -4,12 +4,12 @@ import { DELETES_LAST_COPY } from './context-properties.js'
 import { checkNode, findGroup, replaceItem, sortedByName, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
 
-/** Applies separately to cluster and context recoveries, so that context recoveries never evict the id of a lost cluster. */
+/** The history limit. Cluster and context recoveries are counted separately, so that context recoveries never evict a lost cluster's id. */
 const RECOVERIES_MAX = 20
 
 /**
- * Applies quorum-loss recovery of contexts: one replica becomes their only member. If their replication group also has other contexts, the
- * recovered ones move to a new group.
+ * Applies quorum-loss recovery of individual contexts: the survivor becomes their only member. If their replication group also has other
+ * contexts, the recovered contexts move to a new group.
  */
 export function recoverContexts(
   state: MetadataState,
@@ -19,7 +19,7 @@ export function recoverContexts(
   const group = findGroup(state, name)
   const names = new Set(recovery.contexts.map(context => context.name))
   const all = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
-  // If two nodes attempt recovery at the same time, the second finds that its replica has been superseded.
+  // If two nodes attempt recovery at the same time, the second node finds that its replica has been superseded.
   const chosen = all.filter(context => names.has(context.name) && !isSuperseded(context.continued, member))
   if (chosen.length === 0 || chosen.length < names.size)
     throw new ServerError(
@@ -52,15 +52,15 @@ export function isSuperseded(continued: ContextRecovery | undefined, id: number 
 }
 
 /**
- * Returns the record of a context that is down to one replica, which is valid under any member id. Deletion by age is turned off: without a
- * SECONDARY, or on an old replica, it could immediately delete the events that were just recovered.
+ * Returns a context's record after recovery to a single replica, which may have any member id. Deletion by age is turned off. The SECONDARY
+ * is gone or the replica may be old, so deletion could otherwise immediately remove the events that were just recovered.
  */
 export function toRecoveredContext({ continued: _, ...context }: ContextRecord): ContextRecord {
   const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
   return { ...context, metaData }
 }
 
-/** Adds a recovery to the history, and evicts the oldest of its kind if there are too many. */
+/** Adds a recovery to the history. Beyond `RECOVERIES_MAX`, evicts the oldest recovery of the same kind (cluster or context). */
 export function withRecovery(state: MetadataState, recovery: RecoveryRecord): MetadataState {
   const all = [...(state.recoveries ?? []), recovery]
   const sameKind = all.filter(

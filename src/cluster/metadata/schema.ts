@@ -32,7 +32,7 @@ const NODE = {
   disk: 1
 }
 const ROLE = { node: 1, role: 1 }
-/** Feature version 1 rejects the SECONDARY role when it applies a change, so mixed nodes would diverge. */
+/** A node at feature version 1 rejects the SECONDARY role when it applies a change, so the metadata of a mixed cluster would diverge. */
 const SECONDARY_SINCE = 2
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
@@ -42,8 +42,8 @@ const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
  * The feature version that introduced each kind and field of the `_admin` log. Release 0.2.0 supports version 1. Give a new kind or field
- * the version after the last release's. Omit a new field when it has its default value, so that only changes that use it wait for all nodes
- * to upgrade.
+ * the last release's version plus one. When proposing a change, omit a new field that has its default value. That way, only the changes
+ * that use the field have to wait for all nodes to upgrade.
  */
 export const CHANGE_SCHEMA: Since<MetadataChange> = {
   initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1, dcbContexts: 2 },

@@ -8,9 +8,9 @@ import { type ClusterIdentityRequest, type ClusterIdentityResponse, ClusterRpc }
 const POLLS_PER_QUERY = 3
 
 /**
- * Fences off nodes that quorum-loss recovery has removed, so that they never serve their old state. Two such nodes may form a quorum
- * between themselves, so it is not enough for the survivor to ignore them. Each node therefore queries its peers before opening its
- * contexts, and keeps polling those that it is not connected to.
+ * Fences off nodes that quorum-loss recovery has removed, so that they never serve their old state. It is not enough for the survivor to
+ * ignore the removed nodes, because they may form a quorum among themselves. Each node therefore queries its peers before opening its
+ * contexts, and keeps polling the peers that are disconnected.
  */
 export class Fence {
   /** Context recoveries reported by peers, by group. This node may not have applied them yet. */
@@ -30,7 +30,7 @@ export class Fence {
       if (await markers.has('superseded', cluster)) throw this.#fencedError(cluster, 'Another node')
       await this.#query(nodes)
     } catch (error) {
-      // The data can now be reached only with `myelin.cluster.continue-alone`, which reads the cluster id from the checkpoint.
+      // A fenced node's data is accessible only through `myelin.cluster.continue-alone`, which needs the cluster id in a checkpoint.
       await eventStore.checkpointer.run()
       throw error
     }
@@ -88,10 +88,7 @@ export class Fence {
     throw this.#fencedError(cluster, survivor)
   }
 
-  /**
-   * Discards what peers have reported. Call this when the node leaves its cluster, because group numbers mean something else in the next
-   * one.
-   */
+  /** Discards what peers have reported. Call this when the node leaves its cluster, because the next cluster reuses group numbers. */
   forget(): void {
     this.#reported.clear()
     this.rivals = []

@@ -14,14 +14,14 @@ export interface RecoveryPreview {
   readonly warnings: readonly string[]
 }
 
-/** The state of this node's replicas, and of those on the nodes that a recovery would remove. */
+/** The state of the replicas on this node and on the nodes that a recovery would remove. */
 export interface ReplicaComparison {
   /** The contexts that would be recovered or lost. */
   readonly contexts: readonly string[]
   /** The subset of `contexts` that still has a quorum. */
   readonly working: readonly string[]
   readonly replicas: readonly ReplicaSummary[]
-  /** Returns the contexts whose replicas on a node are closed by an I/O error or corruption. These have no replica summary. */
+  /** Returns the contexts whose replicas on a node are closed by an I/O error or corruption. A closed replica has no `ReplicaSummary`. */
   readonly stoppedOn: (node: string) => readonly string[]
   /** The contexts in which this node has corrupt events. */
   readonly corrupt: readonly string[]

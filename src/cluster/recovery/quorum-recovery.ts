@@ -18,7 +18,8 @@ export interface QuorumRecoveryOptions extends ComponentOptions {
 }
 
 /**
- * What to recover: one context, the contexts of a replication group that have lost their quorum, or, if neither is set, the whole cluster.
+ * What to recover. `context` selects one context, and `replicationGroup` selects the group's contexts that have lost their quorum. If
+ * neither is set, the whole cluster is recovered.
  */
 export interface RecoveryScope {
   readonly context?: string | undefined
@@ -79,7 +80,7 @@ export class QuorumRecovery {
 
   /**
    * Performs the recovery, and resolves with the surviving replicas. `node` and `cluster` must match the preview, because a proxy may have
-   * routed the two requests to different nodes.
+   * routed the preview request and this request to different nodes.
    */
   async recover(request: RecoveryRequest): Promise<readonly ReplicaSummary[]> {
     const { node, admin, changes, clock, reopenAlone } = this.options
@@ -168,7 +169,7 @@ export class QuorumRecovery {
       throw rejection(
         `${this.options.node} has no usable replica of ${context ?? replicationGroup}. Use -S to send the request to a node that has one`
       )
-    // A node has a single member id per replication group.
+    // A node has a single member id per replication group, so recover only the contexts that share the same id.
     return usable.filter(record => this.#ownIdIn(record) === this.#ownIdIn(usable[0]!))
   }
 

@@ -9,8 +9,8 @@ export interface RecoverReplicaOptions extends ComponentOptions {
 }
 
 /**
- * Makes this node's replica the only member of its group, if `_admin` has chosen it as the survivor. No task is persisted: the next startup
- * finishes an interrupted recovery by comparing states again. Resolves with true if the replica was reopened.
+ * Makes this node's replica the only member of its group, if `_admin` has chosen it as the survivor. Resolves with true if the replica was
+ * reopened. No task is persisted: after a crash, startup compares the membership with the metadata and finishes the recovery.
  */
 export async function recoverReplica(
   record: ContextRecord,
@@ -19,7 +19,7 @@ export async function recoverReplica(
 ): Promise<boolean> {
   const { eventStore, consensus, orphans, log } = options
   const { name, group, continued } = record
-  // A member without a log is never notified by a leader that it was removed.
+  // A member without a log gets no removal notification from the leader, so discard its observed state here.
   if (isSuperseded(continued, consensus.observed.get(group)?.self)) consensus.observed.forget(group)
   if (continued === undefined) return false
   const status = consensus.status(group)
@@ -51,7 +51,7 @@ async function dropOthers(
 ): Promise<void> {
   const { name, group } = record
   const { applied, commit } = consensus.status(group)!
-  // The log may contain a newer membership than the applied one.
+  // Unapplied log entries may contain a newer membership.
   if (applied < commit)
     throw new Error(
       `${name} cannot be recovered until its log has been applied. Check whether the disk is full`

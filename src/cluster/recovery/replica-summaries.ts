@@ -8,17 +8,14 @@ interface Sources extends ComponentOptions {
   readonly orphans: OrphanedReplicas
 }
 
-/**
- * Summarises the local replicas that could survive quorum-loss recovery. Omits corrupt replicas, and those that have not received anything
- * yet.
- */
+/** Summarises the local replicas that could survive quorum-loss recovery. Omits replicas that are corrupt or have no log entries yet. */
 export function localReplicaSummaries(records: readonly ContextRecord[], sources: Sources): ReplicaSummary[] {
   return records.flatMap(record =>
     sources.orphans.has(record) ? orphanedReplica(record, sources) : (runningReplica(record, sources) ?? [])
   )
 }
 
-/** Returns whether the first replica's log is more up to date (Raft §5.4.1). If so, it has every committed entry of the second. */
+/** Returns whether the first replica's log is more up to date (Raft §5.4.1), and thus has all the second replica's committed entries. */
 export function isLogMoreUpToDate(
   { lastEntry: one }: ReplicaSummary,
   { lastEntry: other }: ReplicaSummary

@@ -13,14 +13,14 @@ import {
   storesEvents
 } from '../metadata/records.js'
 
-/** A recovery decision whose `contexts` may be missing, because their tokens are not known yet at startup. */
+/** A recovery decision in which `contexts` is optional, because the contexts' last tokens are not known yet at startup. */
 export type SurvivorDecision = Omit<RecoveryDecision, 'contexts'> & Partial<RecoveryDecision>
 
 const START = { index: 0, term: 0 }
 
 /**
- * Makes this node the only member of all its groups after a permanent quorum loss. Does nothing and returns false unless `lostCluster` is
- * the id of this node's cluster. The caller then runs `assignNewClusterId`, so that the property cannot take effect twice.
+ * Makes this node the only member of all its groups after a permanent quorum loss. Returns false without changes unless `lostCluster` is
+ * this node's cluster id. On success the caller runs `assignNewClusterId`, so that the `continue-alone` property applies only once.
  */
 export async function forceSingleNodeCluster(
   lostCluster: string,
@@ -95,13 +95,13 @@ export async function assignNewClusterId(
     )
 }
 
-/** Lists the Raft logs of a running node in the form in which startup would find them. */
+/** Lists the Raft logs of a running node, in the same format as `EventStore.openLog` returns at startup. */
 export function listLogs(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: NodeServices
 ): OpenedGroup[] {
   const { corruptContexts, checkpointer, integrity } = eventStore
-  // A replica whose log is marked corrupt is never reopened, so its corrupt event files would never be repaired.
+  // Do not mark the log as corrupt if only event files are corrupt. The replica would never be reopened, and so never repaired.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
   const corruptions = new Map(
     contexts
@@ -127,7 +127,7 @@ function checkpointedTokens(
   })
 }
 
-/** Returns the replicas that this node was due to remove but still has. They must be retained, because they may now be the last copies. */
+/** Returns the replicas that this node still has although their removal was pending. They are retained, as they may be the last copies. */
 function undesiredReplicas(
   { metadata }: AdminGroup,
   checkpointer: EventStore['checkpointer']

@@ -27,7 +27,7 @@ export interface ClusterRepairOptions extends ComponentOptions {
   readonly changed: () => void
 }
 
-/** Keeps node reports small when a disk has thousands of bad sectors. Beyond this limit, the last range also covers intact events. */
+/** Keeps node reports small when a disk has thousands of bad sectors. Excess ranges are merged into one that includes intact events. */
 const REPORTED_RANGES_MAX = 64
 
 /** How many preserved stores and quarantine entries to try on each peer. */
@@ -137,14 +137,12 @@ export class ClusterRepair {
     const lost = await this.integrity.acceptLoss(record, await this.#locateSource(path, record))
     if (lost.length === 0) return []
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
-    // Members that have offloaded these events update their stubs. A member that misses this call does so when a read fails.
+    // Have members that offloaded these events update their stubs. A member that misses this call updates them on its next failed read.
     await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
     return joinRanges(lost)
   }
 
-  /**
-   * Locates a context's files in a backup by directory name. The bare context name could refer to an earlier context with different events.
-   */
+  /** Locates a context's files in a backup by directory name. The context name is ambiguous, because an earlier context may have had it. */
   async #locateSource(
     path: string | undefined,
     { name, directory }: ContextRecord
@@ -205,7 +203,7 @@ export class ClusterRepair {
     }
   }
 
-  /** Returns the other members, including those that are being removed. A closed replica knows only the members listed in the metadata. */
+  /** Returns the other members, including departing members. If the local replica is closed, the list comes from metadata and reports. */
   #members(context: ContextKey): PeerRecordSource[] {
     const { metadata, consensus, runningOn, node: self } = this.options
     // A single node may have been renamed, in which case its own member would look like a peer.
@@ -216,7 +214,7 @@ export class ClusterRepair {
       ...(consensus.membershipOf(context.group)?.members ?? [])
     ]
     const others = members.filter(({ role }) => storesEvents(role))
-    // A closed replica does not know the actual members, and a departing member may hold the last intact copy.
+    // Add every node that reports a replica. A departing member may hold the last intact copy, and a closed replica cannot list it.
     const running = runningOn(context.group)
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
     return [...nodes].map(node => new PeerRecordSource(this.options.rpc, node, context))
@@ -224,7 +222,8 @@ export class ClusterRepair {
 }
 
 /**
- * Merges the supplied ranges. Excess ranges are truncated rather than joined, so that a directory never appears to hold more than it does.
+ * Merges the token ranges available in the supplied repair directories. Excess ranges are dropped rather than joined, so that a directory
+ * never appears to hold more events than it does.
  */
 function reportedSupply(supplies: readonly RecoverableEvents[]): RecoverableEvents | undefined {
   if (supplies.length === 0) return undefined

@@ -92,7 +92,7 @@ export class PeerRecordSource implements RecordSource {
     return (await this.#read(RepairRpc.stubs, { ...this.#source, range })) ?? []
   }
 
-  /** Returns which of the member's corrupt events are intact in the directories supplied to it. Sets `failure` if the call fails. */
+  /** Returns the member's corrupt events that are intact in its operator-supplied repair directories. Sets `failure` if the call fails. */
   supply(): Promise<RecoverableEvents | undefined> {
     return this.#read(RepairRpc.supply, this.#source)
   }
@@ -107,7 +107,7 @@ export class PeerRecordSource implements RecordSource {
     return this.#read(RepairRpc.requireNoFork, this.#source)
   }
 
-  /** Asks the member to accept the loss of the events that no source has intact, and returns their tokens. */
+  /** Asks the member to accept the loss of the events that are corrupt in every source, and returns their tokens. */
   acceptLoss(): Promise<TokenRange[]> {
     return this.rpc.call(this.node, RepairRpc.acceptLoss, this.#source).catch((cause: unknown) => {
       throw new ServerError(

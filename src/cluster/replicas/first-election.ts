@@ -6,7 +6,7 @@ export interface FirstElectionOptions extends ComponentOptions {
   readonly isStopped: () => boolean
 }
 
-/** The other initial members open the context at about the same time, and drop vote requests until they have. */
+/** Retries quickly, because the other initial members drop vote requests until they have opened the context, which happens soon. */
 const RETRY_MS = 50
 /** After this many attempts, the regular election timeout takes over. */
 const ATTEMPTS_MAX = 20

@@ -22,7 +22,7 @@ export function queryLeaderHistory(
   return rpc.call(leader, ClusterRpc.history, { name, group, token })
 }
 
-/** Compares `last`, the transaction with the last local event, with the leader's transaction at that token (log matching, Raft §5.3). */
+/** Compares `last`, the newest local transaction, with the leader's transaction at the same token (log matching, Raft §5.3). */
 export function compareWithLeader(
   { nextToken, stamp }: HistoryResponse,
   token: number,

@@ -21,7 +21,7 @@ import {
 import { UnclaimedDirectories } from './unclaimed-directories.js'
 
 export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaFactSources, 'isFenced'> {
-  /** Returns this node's name in the metadata, or undefined while it has no record or must not act as the recorded member. */
+  /** Returns this node's name in the metadata. Undefined if the node has no record, or has lost its journal and awaits a new id. */
   readonly ownName: () => string | undefined
   readonly orphans: OrphanedReplicas
   readonly storeVerifier: Pick<PreservedStoreVerifier, 'isReady' | 'created' | 'retainOnly'>
@@ -44,28 +44,28 @@ const CONCURRENCY = 32
  * Guards against an endless loop. Even replacing a replica takes only a few steps, so exceeding this limit means that a step had no effect.
  */
 const STEPS_MAX = 8
-/** The prefix of the placeholder name for a context whose name is in neither the metadata nor a directory label. */
+/** The prefix of a placeholder name. It is used when neither the metadata nor a directory label has the context's name. */
 const UNNAMED = 'with id '
 const INQUIRY_INTERVAL_MS = 500
 const RETRY_MS = 5000
-/** Later changes do not wait for a step that has been running this long, such as preserving a large store. */
+/** `reconcile` does not wait for a context whose current step has been running this long, for example to preserve a large store. */
 const SLOW_MS = 2000
 
 /**
  * Reconciles the replicas on this node with the cluster metadata by executing the decisions of `planReplica`. No tasks are persisted: the
  * remaining work follows from the metadata and the disk, so startup finishes whatever a crash interrupted. Contexts are reconciled
- * independently, and a failing one is reported and retried without blocking the others.
+ * independently, so a failing context is reported and retried without blocking other contexts.
  */
 export class LocalReplicas {
   /** The tracked replicas, by context id, which is also the group number. */
   readonly #replicas = new Map<number, TrackedReplica>()
   readonly #unclaimed: UnclaimedDirectories
   readonly #failures = new Map<number, Failure>()
-  /** Keyed by name, because a context must be closed before a new one can reuse its name. */
+  /** Keyed by context name, because a context must be closed before a new context can reuse its name. */
   readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
   readonly #busySinceMs = new Map<string, number>()
   #markDiscovered = () => {}
-  /** Resolves when `discover` has finished. `_admin` is already running before then, and may remove this node. */
+  /** Resolves when `discover` has finished. `removeAll` waits for this, because `_admin` starts earlier and may remove this node. */
   readonly #discovered = new Promise<void>(resolve => {
     this.#markDiscovered = resolve
   })
@@ -244,7 +244,7 @@ export class LocalReplicas {
     return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? UNNAMED + id
   }
 
-  /** Returns this node's member id in a group, or undefined if the group is not running and no checkpoint has the id. */
+  /** Returns this node's member id in a group, taken from the running group or else its checkpoint. Undefined if neither has an id. */
   #ownIdIn(group: number): number | undefined {
     const { consensus, eventStore } = this.options
     return consensus.membershipOf(group)?.self ?? memberIdAt(eventStore.checkpointer.newest(group)?.position)
@@ -291,7 +291,7 @@ export class LocalReplicas {
         await this.options.eventStore.convertContext(this.#contextOf(id)!)
         this.#replicas.get(id)!.isConverted = true
       }
-      // A replica that failed to be created may no longer be desired.
+      // Clear any error left by a failed creation, because the replica may no longer be desired.
       if (!this.#replicas.has(id)) this.options.eventStore.unavailable.clear({ name, group: id })
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {
@@ -302,8 +302,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Picks up an orphaned replica's new member id, which is stored before it opens. Otherwise a failed open would leave it looking like its
-   * predecessor, and it would be removed.
+   * Records the new member id of an orphaned replica. The id is persisted before the replica opens. If opening then fails, the replica
+   * would otherwise still be tracked under its old id, and would be removed.
    */
   #noteNewId(id: number): void {
     const replica = this.#replicas.get(id)
@@ -372,7 +372,7 @@ export class LocalReplicas {
     const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
     const member = desiredMember(record, sources)
     if (how === 'open') {
-      // Until the first checkpoint, the member names come from the log. A single node may have been renamed since.
+      // Until the first checkpoint, member names come from the log. Override them, because a single node may have been renamed since.
       const membership = member && sources.metadata.nodes.length === 1 && initialMembership(record, member)
       await eventStore.openContext(
         { ...record, ...(membership && { membership }) },
@@ -387,7 +387,7 @@ export class LocalReplicas {
     return undefined
   }
 
-  /** Closes a failed replica. Rejects if it should be reopened, so that reopening waits for the next retry. */
+  /** Closes a failed replica. If the replica should be reopened, rejects afterwards in order to defer the reopening to the next retry. */
   async #closeFailed(id: number): Promise<undefined> {
     const { eventStore, consensus } = this.options
     const context = this.#contextOf(id)!
@@ -437,8 +437,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Polls until the group has removed this member. A member that was disconnected at the time is not notified, and the leader may be
-   * waiting for this node's next id.
+   * Polls until the group has removed this member. A member that was disconnected during its removal is never notified. Meanwhile the
+   * leader may be waiting for this node to start a replica under its new member id.
    */
   async #inquire(id: number, replica: TrackedReplica): Promise<void> {
     if (replica.isInquiring) return

@@ -5,8 +5,8 @@ import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
 /**
- * Manages replicas whose journal this node has lost. Their state and events reflect only committed entries, so a new member can start from
- * them. They never run under their old member id, because its votes are lost.
+ * Manages replicas whose journal this node has lost. An orphaned replica's state and events reflect only committed entries, so a new member
+ * can start from them. The replica never runs under its old member id, because that member's votes are lost.
  */
 export class OrphanedReplicas {
   constructor(private readonly options: LeaderHistoryOptions) {}
@@ -28,7 +28,8 @@ export class OrphanedReplicas {
   }
 
   /**
-   * Returns whether no other node has, or should have, a replica. If so, no peer relies on this node's votes, and none could readmit it.
+   * Returns whether this node holds the only replica, both in the actual and in the desired membership. In that case no peer relies on this
+   * node's votes, and no peer could add this node to the group again.
    */
   isOnlyReplica({ group }: ContextRecord, desired: readonly Member[]): boolean {
     const position = this.#positionOf(group)!
@@ -38,8 +39,8 @@ export class OrphanedReplicas {
   }
 
   /**
-   * Opens the replica as the group's only member, recovering all events in its files as a single node does. `dropped` members are marked as
-   * removed.
+   * Opens the replica as the group's only member, and recovers all events from its files as a single node would. The members in `dropped`
+   * are marked as removed.
    */
   async openAlone(record: ContextRecord, member: Member, dropped: readonly number[] = []): Promise<void> {
     const { eventStore } = this.options
@@ -72,8 +73,8 @@ export class OrphanedReplicas {
   }
 
   /**
-   * Returns whether the events after the checkpoint differ from the leader's. Opening truncates them, which is safe only if the leader
-   * resends the same events.
+   * Returns whether the events after the checkpoint differ from the leader's. Opening the replica truncates those events, which is safe
+   * only if the leader resends identical events.
    */
   async #hasForked(record: ContextRecord): Promise<boolean> {
     const last = await this.options.eventStore.files.newestAfterCheckpoint(record)

@@ -4,11 +4,11 @@ import type { QuarantineReason } from '../../eventstore/index.js'
 export interface DesiredReplica {
   /** The context's status. `unknown` means that this node has not yet applied the change that created it. */
   readonly context: 'live' | 'deleted' | 'unknown'
-  /** This node's status. `unknown` means that it has no record or has lost its journal, and `removed` that it has been unregistered. */
+  /** This node's status. `unknown` means that it has no record or has lost its journal. `removed` means that it has been unregistered. */
   readonly node: 'member' | 'unknown' | 'removed'
-  /** The member id under which this node should hold a replica, or undefined if it should not hold one. */
+  /** The member id under which this node should hold a replica, or undefined if it should hold no replica. */
   readonly member: number | undefined
-  /** Whether quorum-loss recovery has fenced that member id. */
+  /** Whether quorum-loss recovery has fenced `member`. */
   readonly isMemberFenced: boolean
   /** Whether an operator has requested that the replica's files be preserved when it is removed. */
   readonly isPreserved: boolean
@@ -21,16 +21,16 @@ export interface DesiredReplica {
 /** The actual state of one context on this node. */
 export interface LocalReplicaFacts {
   /**
-   * `orphaned`: closed, and the journal with its votes is lost, so it must never run under its member id again.
-   * `removing`: its removal has started.
-   * `files`: at most a directory exists, with no checkpoint or log.
+   * `orphaned`: the replica is closed, and the journal with its votes is lost. It must never run under its member id again.
+   * `removing`: the removal of the replica has started.
+   * `files`: the replica has no checkpoint or log, but may have a directory.
    */
   readonly state: 'open' | 'closed' | 'orphaned' | 'removing' | 'files'
-  /** Whether an I/O error in its directory has stopped the replica, and it has not been reopened since. */
+  /** Whether an I/O error in the replica's directory has stopped it, and it has not been reopened since. */
   readonly hasFailed: boolean
-  /** The replica's member id, or undefined if the group is not running and no checkpoint has the id. */
+  /** The replica's member id, taken from the running group or else its checkpoint. Undefined if neither has an id. */
   readonly member: number | undefined
-  /** Whether the metadata has assigned that id. If not, the id comes from a change that this node has not applied yet. */
+  /** Whether the metadata has assigned `member`. If not, the id comes from a change that this node has not applied yet. */
   readonly isMemberKnown: boolean
   /**
    * Whether the replica's directory is known. If not, only a checkpoint or log was found, for example because the event volume is not
@@ -38,11 +38,11 @@ export interface LocalReplicaFacts {
    */
   readonly hasDirectory: boolean
   /**
-   * Set if quorum-loss recovery has fenced the replica. `reported` means that peers say so but the metadata does not yet. `committed` means
-   * that the metadata says so, or that the context was abandoned when this node recovered the cluster.
+   * Set if quorum-loss recovery has fenced the replica. `reported` means that so far only peers have reported the fencing. `committed`
+   * means that the metadata records it, or that the context was abandoned when this node recovered the cluster.
    */
   readonly fenced: 'reported' | 'committed' | undefined
-  /** Whether no other node has, or should have, a replica. Relevant only for an orphaned replica. */
+  /** Whether this is the only replica in both the actual and the desired membership. Relevant only for an orphaned replica. */
   readonly isOnlyReplica: boolean
   /** Whether a member of the group has confirmed that this member was removed. */
   readonly isRemovedByGroup: boolean
@@ -74,8 +74,8 @@ export type ReplicaAction =
 const KEEP: ReplicaAction = { kind: 'keep' }
 
 /**
- * Returns the next step for one context on this node (ADR 25). Events are erased only if an operator has deleted the context; a replica
- * that is removed for any other reason is preserved or quarantined. When in doubt, it does nothing.
+ * Returns the next step for one context on this node (ADR 25). Events are erased only if an operator has deleted the context. A replica
+ * that is removed for any other reason is preserved or quarantined. When in doubt, the plan is `keep`.
  */
 export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | undefined): ReplicaAction {
   const canCreate = desired.node === 'member' && desired.member !== undefined && !desired.isMemberFenced
@@ -83,23 +83,23 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | 
   if (desired.context === 'deleted' || desired.node === 'removed') return planRemoval(desired, local)
   if (desired.context === 'unknown') return KEEP
   if (local.state === 'open' && local.hasFailed) return { kind: 'close' }
-  // Metadata that still lists a member whose removal has started is stale. Finishing now would recreate the replica under the same id.
+  // If the metadata still lists a member that is being removed, it is stale. Finishing now would recreate the replica under the same id.
   if (local.state === 'removing')
     return desired.node === 'member' && (desired.member === undefined || desired.member !== local.member)
       ? planRemoval(desired, local)
       : KEEP
-  // Open even a departing replica, because the group may need its vote to remove it.
+  // Open even a departing replica, because the group may need this member's vote to commit the removal.
   if (local.state === 'closed' && local.fenced === undefined) return planClosed(desired, local)
   if (desired.node === 'unknown') return KEEP
   if (local.state === 'files') return canCreate ? { kind: 'create' } : planRemoval(desired, local)
   if (local.fenced !== undefined) return local.fenced === 'committed' ? planRemoval(desired, local) : KEEP
   if (!local.isMemberKnown || desired.isMemberFenced) return KEEP
-  // A replica with an unknown id may be the desired one. Keep it, because a new replica with the same id would have lost its votes.
+  // A replica with an unknown id may be the desired member. Keep it: a new replica under the same id would not know its past votes.
   if (desired.member !== undefined && (local.member ?? desired.member) === desired.member) return KEEP
   return planDeparture(desired, local)
 }
 
-/** Plans for a closed replica. A failed one may never open again, so it is removed without opening if its group has already removed it. */
+/** Plans for a closed replica. A failed replica may never open again, so it is removed unopened if its group has already removed it. */
 function planClosed(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
   if (!local.hasFailed) return { kind: 'open' }
   const ifOpen = planReplica(desired, { ...local, state: 'open', hasFailed: false })
@@ -127,7 +127,7 @@ function planRemoval(desired: DesiredReplica, local: LocalReplicaFacts): Replica
   if (isErased) return { kind: 'erase' }
   if (local.state === 'files')
     return desired.isPreserved ? { kind: 'forget' } : { kind: 'quarantine', reason: 'unclaimed' }
-  // Its history may have diverged from the survivor's, so it must never be picked up automatically by a new context.
+  // A fenced replica may have diverged from the survivor, so it is never preserved: a new context would reuse it automatically.
   if (local.fenced !== undefined) return { kind: 'quarantine', reason: 'superseded' }
   if (desired.isPreserved) return { kind: 'preserve' }
   return { kind: 'quarantine', reason: desired.node === 'removed' ? 'unregistered' : 'removed' }

@@ -5,8 +5,8 @@ import { BOOTSTRAP_MEMBER_ID } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
 /**
- * Resolves with true only if this node or a connected one has applied the member's removal from the group. A member that was disconnected
- * at the time is never notified, so it has to poll its peers.
+ * Resolves with true only if this node or a connected node has applied the member's removal from the group. A member that was disconnected
+ * during its removal is never notified, so it has to poll its peers.
  */
 export async function isMemberRemoved(
   group: number,

@@ -30,7 +30,6 @@ export interface TrackedReplica {
   isConverted?: boolean
 }
 
-/** The sources from which the input of `planReplica` is collected. */
 export interface ReplicaFactSources {
   readonly metadata: ClusterMetadata
   readonly node: DesiredReplica['node']
@@ -42,7 +41,7 @@ export interface ReplicaFactSources {
   readonly isFenced: (context: Pick<KnownContext, 'group' | 'continued'>, id: number | undefined) => boolean
 }
 
-/** Returns this node's desired member in a context, or undefined if the node should not hold a replica. */
+/** Returns this node's entry in a context's desired membership, or undefined if the node should not hold a replica. */
 export function desiredMember(
   record: ContextRecord,
   { metadata, ownName }: Pick<ReplicaFactSources, 'metadata' | 'ownName'>
@@ -62,8 +61,8 @@ export function collectReplicaFacts(
   // Only the bootstrap node can have a replica without a checkpoint, and therefore without a stored id.
   const idOnDisk = replica?.member ?? BOOTSTRAP_MEMBER_ID
   const disposition = metadata.dispositionOf(contextId, idOnDisk)
-  // Quorum-loss recovery deletes the contexts that the survivor cannot recover. That must not be mistaken for a request to erase their
-  // files.
+  // Quorum-loss recovery removes a context from the metadata if the survivor cannot recover it. That removal must not be mistaken for an
+  // operator's request to erase the context's files.
   const wasAbandoned =
     record === undefined &&
     replica?.context?.cluster !== undefined &&

@@ -46,8 +46,8 @@ export class UnclaimedDirectories {
   }
 
   /**
-   * Returns the unclaimed contexts that the metadata recognises, each only once. `tracked` lists the contexts for which this node has
-   * state.
+   * Returns the unclaimed contexts that the metadata recognises. No context is returned twice. `tracked` lists the contexts for which this
+   * node has state.
    */
   claim(metadata: ClusterMetadata, tracked: () => readonly KnownContext[]): LabelledContext[] {
     const due = this.#contexts.filter(
@@ -56,7 +56,7 @@ export class UnclaimedDirectories {
     if (due.length === 0) return []
     this.#contexts = this.#contexts.filter(context => !due.includes(context))
     const known = [...metadata.contexts, ...tracked()]
-    // A label that pairs an id and a directory differently predates a loss of metadata, and cannot be trusted.
+    // Ignore a label whose id and directory conflict with a known context. It was written before a metadata loss and cannot be trusted.
     return due.filter(({ contextId, directory }) =>
       known.every(other => (other.contextId === contextId) === (other.directory === directory))
     )

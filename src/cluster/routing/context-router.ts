@@ -87,7 +87,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     return this.#roleOf(record) !== undefined || this.#storesHere(record)
   }
 
-  /** Picks another primary, round-robin. A stuck replica is chosen only if all are stuck and this node has no replica of its own. */
+  /** Picks another primary, round-robin. A stuck primary is chosen only if all primaries are stuck and this node has no replica. */
   #otherReplica(record: ContextRecord, isHere: boolean): string | undefined {
     const { reports, connected } = this.options
     const primaries = reports.primariesOf(record.group).filter(({ node }) => connected().includes(node))
@@ -104,8 +104,8 @@ export class ContextRouter implements RouteResolver, ContextGate {
   }
 
   /**
-   * Returns whether this node holds the only replica and it is corrupt. Calls then stay local, so that the client is told about the
-   * corruption.
+   * Returns whether this node holds the only replica and that replica is corrupt. Calls are then served locally, so that the client
+   * receives the corruption error.
    */
   #isCorruptAndAlone(record: ContextRecord): boolean {
     const { local, consensus, metadata } = this.options
@@ -114,7 +114,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     return members.filter(({ role }) => storesEvents(role)).length === 1
   }
 
-  /** Returns whether this node has a complete replica. Until it has been added to the group, it has only some of the events. */
+  /** Returns whether this node has a complete replica. A new replica may lack events until its member has been added to the group. */
   #storesHere({ name, group }: ContextRecord): boolean {
     if (!this.options.local.has(name)) return false
     const membership = this.options.consensus.membershipOf(group)

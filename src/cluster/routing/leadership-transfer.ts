@@ -12,8 +12,8 @@ const RETRY_MS = 50
 
 /**
  * Transfers the leadership of a context to `to`, or to the best candidate, and resolves with the new leader's node name. Scripts call this
- * right after creating a context, so it waits up to `waitForLeaderMs` for a leader to be elected and for a connected target to respond to
- * it.
+ * right after creating a context. It therefore waits up to `waitForLeaderMs` for the first election, and for a connected target node to
+ * respond to the leader.
  */
 export async function transferLeadership(
   { name, group }: ContextRecord,

@@ -24,7 +24,7 @@ const REMOVAL_MS_MAX = 3000
 /** The kinds of change that can remove a replica from a node. */
 const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember', 'unregisterNode']
 
-/** Submits metadata changes to the leader of `_admin`, on whichever node it runs. */
+/** Submits metadata changes to the leader of `_admin`, which may be this node or another node. */
 export class MetadataWriter {
   /** Removals that have passed `#waitUntilSafe` but may not have been applied yet. */
   readonly #removals = new Set<MetadataChange>()
@@ -42,7 +42,7 @@ export class MetadataWriter {
   /** Like `send`, but resolves with whether this node has applied the change in time. */
   async sendUntilApplied(change: MetadataChange): Promise<boolean> {
     const { clock, waitForLeaderMs, reports, node, rpc } = this.options
-    // Check on the sender, because a leader that runs an earlier release would not notice a new field.
+    // Check support on the sending node, because a leader that runs an earlier release would not notice a new field.
     await this.#requireSupport(change)
     const deadlineMs = clock.monotonicMs() + waitForLeaderMs
     for (;;) {
@@ -77,7 +77,7 @@ export class MetadataWriter {
     }
   }
 
-  /** Waits until a removal would not cost any context its quorum. Rejects with AXONIQ-2107 on timeout. */
+  /** Waits until the removal would leave every context with a quorum. Rejects with AXONIQ-2107 on timeout. */
   async #waitUntilSafe(change: MetadataChange): Promise<void> {
     const { clock, reports } = this.options
     const deadlineMs = clock.monotonicMs() + REMOVAL_MS_MAX
@@ -91,8 +91,8 @@ export class MetadataWriter {
   }
 
   /**
-   * Checks for an unfinished earlier removal that may need the node's vote. Unregistering waits only for groups in which the node is still
-   * desired.
+   * Checks whether an earlier, unfinished removal from a group may still need the node's vote. Unregistering would not wait for that
+   * removal, because it tracks only the groups in which the node is still a desired member.
    */
   #pendingRemoval(change: MetadataChange): string | undefined {
     if (change.kind !== 'unregisterNode') return undefined
@@ -125,8 +125,8 @@ export class MetadataWriter {
   }
 
   /**
-   * Rejects if any node may not support a kind or field of the change. Waits if the nodes have yet to agree on a version, as in a new
-   * cluster.
+   * Rejects unless all nodes support every kind and field of the change. First waits for the nodes to agree on a feature version, which
+   * takes a moment in a new cluster.
    */
   async #requireSupport(change: MetadataChange): Promise<void> {
     const { admin, clock, reports, node, connected } = this.options
@@ -160,7 +160,7 @@ export class MetadataWriter {
     )
   }
 
-  /** Creates the error for a change whose leader lost its quorum after accepting it. The next leader may still commit the change. */
+  /** Creates the error for a change that the leader accepted just before losing its quorum. The next leader may still commit the change. */
   #indeterminateError(cause: ServerError): ServerError {
     return new ServerError(
       'AXONIQ-10003',

@@ -47,9 +47,9 @@ export const LAG_THRESHOLD_MS = 10_000
  */
 export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
-  /** The latest report of each connected node. `#reports` indexes its groups. */
+  /** The latest report of each connected node. `#reports` holds the same reports, indexed by group. */
   readonly #latest = new Map<string, NodeReport>()
-  /** Connected nodes that report that they are not in a cluster. */
+  /** Connected nodes that are not in a cluster, according to their own responses. */
   readonly #empty = new Set<string>()
   readonly #waiting = new Set<() => void>()
   readonly #sent = new Map<string, string>()
@@ -96,8 +96,8 @@ export class NodeReports {
   }
 
   /**
-   * Returns whether a node may be a voter in a group. Returns false only if the local membership, the node's own report, or the reports of
-   * all primaries rule it out.
+   * Returns whether a node may be a voter in a group. The result is true unless it is ruled out by the local Raft membership, by the node's
+   * own report, or by the reports of all primaries.
    */
   mayVote(node: string, group: number): boolean {
     const members = this.options.consensus.status(group)?.membership.members ?? []
@@ -118,7 +118,7 @@ export class NodeReports {
     return this.options.waitsFor(group) ?? reported[0]
   }
 
-  /** Returns a node's latest report by group, or undefined if it has sent none since it connected. */
+  /** Returns a node's latest report, by group. Undefined if the node has not reported since it connected. */
   reportOf(node: string): ReadonlyMap<number, GroupReport> | undefined {
     return this.#reports.get(node)
   }
@@ -153,13 +153,12 @@ export class NodeReports {
     return this.#empty.has(node)
   }
 
-  /** Returns whether a connected node supports only a lower `_admin` feature version than this node. */
+  /** Returns whether a connected node's highest supported `_admin` feature version is lower than this node's. */
   isOlder(node: string): boolean {
     const report = this.#latest.get(node)
     return report !== undefined && (report.rulesMax ?? 1) < this.options.admin.featureVersionMax
   }
 
-  /** Stores a report received from a peer. */
   receive(node: string, report: NodeReport): void {
     if (countCorruptEvents(report.integrity) < countCorruptEvents(this.#latest.get(node)?.integrity))
       this.options.eventStore.integrity.repairer.retryNow()

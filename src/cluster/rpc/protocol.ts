@@ -47,7 +47,7 @@ export interface JoinRequest {
   readonly rulesMax?: number
   readonly node: NodeDescription
   readonly contexts: 'all' | readonly string[]
-  /** The id of the cluster that the caller already belongs to, if any. The request then only verifies that it is the same cluster. */
+  /** The id of the caller's current cluster, if any. If set, the receiver only verifies that both nodes are in the same cluster. */
   readonly cluster?: string | undefined
   /** Whether autocluster sent the request, rather than an operator. Release 0.3.0 ignores this. */
   readonly isAutomatic?: boolean | undefined
@@ -90,7 +90,8 @@ export interface ClusterIdentityResponse {
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, ContextRecovery])[]
   /**
-   * The responding node and its cluster id, which is null if it is not in a cluster. Absent during startup, and in releases up to 0.3.0.
+   * The responding node's name and cluster id. The id is null if the node is not in a cluster. The whole field is absent during startup,
+   * and in releases up to 0.3.0.
    */
   readonly self?: { readonly node: string; readonly cluster: string | null } | undefined
 }
@@ -105,7 +106,7 @@ export interface AttestRequest {
   readonly member: number | undefined
   readonly from: number
   readonly to: number
-  /** The caller's transaction that ends at `to`. If given, the responding node compares it with its own. */
+  /** The caller's transaction that ends at `to`. If given, the responding node compares it with its own transaction at that token. */
   readonly last: TransactionStamp | undefined
   /** The half-open token ranges for which the caller has only placeholders. */
   readonly placeholders?: readonly (readonly [from: number, to: number])[]
@@ -119,16 +120,16 @@ export type AttestResponse =
   | { readonly attestation: { readonly node: string; readonly revision: number; readonly required: number } }
   /** An operator has already decided whether the caller's files are erased or preserved. */
   | { readonly order: 'erase' | 'preserve' }
-  /** The node cannot attest. `isPlaceholder` means that it has only a placeholder for an event that is not listed in `placeholders`. */
+  /** The node cannot attest. `isPlaceholder` means that the node has only a placeholder for an event that the caller has in full. */
   | { readonly refusal: string; readonly isPlaceholder?: boolean }
 
-/** Work on a context that keeps failing on a node. */
+/** A task that keeps failing for one context on a node. */
 export interface ContextFailure {
   readonly context: string
   readonly reason: string
   /**
-   * The kind of work that is failing. If absent, it is creating, changing or removing the node's replica. `storage` means that an I/O error
-   * has stopped the replica, and `open` that the replica cannot be opened because its data is missing or corrupt.
+   * The kind of work that is failing. If absent, the node is failing to create, change or remove its replica. `storage` means that an I/O
+   * error has stopped the replica. `open` means that the replica cannot be opened because its data is missing or corrupt.
    */
   readonly work?: 'storage' | 'open' | 'members' | 'retention' | 'transformation'
   /** What the operator should do. The default is to fix the cause on the reporting node. */
@@ -144,9 +145,7 @@ export interface ReplicaSummary {
   readonly newestEventMs?: number
   /** The last entry in the replica's log. */
   readonly lastEntry: { readonly index: number; readonly term: number }
-  /**
-   * The number of entries after `lastToken` that may or may not have been committed. They are committed if this replica is the survivor.
-   */
+  /** The number of log entries after `lastToken` whose commit status is unknown. Recovery commits them if this replica survives. */
   readonly undecidedEntries: number
   /** Set if old events have been offloaded to a SECONDARY. */
   readonly hasDroppedEvents?: true
@@ -190,7 +189,7 @@ export interface HistoryResponse {
   readonly stamp?: TransactionStamp | undefined
 }
 
-/** A preserved store that keeps its node from joining a context, because it is being verified or has been rejected. */
+/** A preserved store that is being verified or has been rejected. It prevents its node from joining the context. */
 export interface UnverifiedStore {
   readonly group: number
   /** Whether the context is to be initialised from this store. */
@@ -227,7 +226,7 @@ export interface GroupReport {
   readonly waitsFor?: string | undefined
   /** The number of primaries among the actual members. */
   readonly primaries?: number | undefined
-  /** The members that are not responding, and those that are lagging. Reported only by the leader. */
+  /** The unresponsive members (`silent`) and the lagging members (`late`). Reported only by the leader. */
   readonly silent?: readonly string[] | undefined
   readonly late?: readonly string[] | undefined
   /** The number of active backups that must acknowledge every append. Reported only by the leader. */
@@ -245,7 +244,7 @@ export interface NodeReport {
   readonly isFull?: true | undefined
   readonly held?: readonly UnverifiedStore[]
   readonly failing?: readonly ContextFailure[]
-  /** Asks the receiver to resend its report. The sender discards reports when its connection breaks, which the receiver may not notice. */
+  /** Asks the receiver to resend its report. The sender dropped that report on a disconnect, which the receiver may not have noticed. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
 }
@@ -268,7 +267,7 @@ export interface CorruptionReport {
   readonly problem?: string | undefined
   /** Whether all affected files are missing. */
   readonly isMissing?: boolean
-  /** The directories that an operator has supplied as repair sources on the node, and the corrupt events that they hold intact. */
+  /** The repair directories that an operator has supplied on the node, and the ranges of corrupt events that are intact in them. */
   readonly supply?:
     | { readonly folders: readonly string[]; readonly ranges: CorruptionReport['ranges'] }
     | undefined

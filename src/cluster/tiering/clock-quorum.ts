@@ -2,10 +2,10 @@ import { formatList } from '../../kernel/index.js'
 
 /** The maximum skew between clocks that are considered to agree. */
 export const CLOCK_TOLERANCE_MS = 60_000
-/** The agreed time counts as having jumped if it moves by more than this, relative to the monotonic clock, between two readings. */
+/** The agreed time has jumped if its offset from the monotonic clock changes by more than this between two readings. */
 const JUMP_MS_MIN = 1000
 
-/** Bounds on the offset of a wall clock from this node's monotonic clock. They remain valid over time unless the wall clock is stepped. */
+/** Bounds on the offset of a wall clock from this node's monotonic clock. The bounds stay valid until the wall clock is stepped. */
 export interface ClockOffset {
   readonly minMs: number
   readonly maxMs: number

@@ -26,7 +26,7 @@ export type ClusterTime = AgreedTime | { readonly disagreement: string }
 
 interface Steady {
   readonly offset: ClockOffset
-  /** When the steady period started, on the monotonic clock. */
+  /** Monotonic time at which the steady period started. */
   readonly sinceMs: number
   readonly hasJumped: boolean
 }
@@ -42,7 +42,7 @@ export class ClusterClock {
   readonly method: GrpcMethod
   #steady: Steady | undefined
   #disagreement: string | undefined
-  /** When the cached reading expires, on the monotonic clock. */
+  /** Monotonic time at which the cached reading expires. */
   #validUntilMs = Number.NEGATIVE_INFINITY
   readonly #reading = new SingleFlight()
   #outliers = ''
@@ -57,9 +57,7 @@ export class ClusterClock {
     return this.#time()
   }
 
-  /**
-   * Returns the cluster time from a new reading. A cached one may be wrong, because the monotonic clock stops while a machine is suspended.
-   */
+  /** Returns the cluster time from a new reading. A cached reading may be wrong, because the monotonic clock stops during suspend. */
   async fresh(): Promise<ClusterTime> {
     await this.#reading.current
     await this.#read()
@@ -85,8 +83,8 @@ export class ClusterClock {
   async #readAll(): Promise<void> {
     const { node: self, metadata, connected, clock } = this.options
     const { nodes } = metadata()
-    // A single node may have been renamed. Skip dead nodes that are being removed, since their removal may itself be waiting for a
-    // deletion.
+    // A single node has no peers, even if a rename makes its own record look like one. Also skip dead nodes that are being removed, because
+    // their removal may itself be waiting for a deletion.
     const peers = nodes.filter(
       ({ name, leaving }) =>
         nodes.length > 1 && name !== self && (leaving === undefined || connected().includes(name))
@@ -124,7 +122,8 @@ export class ClusterClock {
   }
 
   /**
-   * Returns the offset of a wall clock that was read between the monotonic time `beforeMs` and now, and truncated to whole milliseconds.
+   * Returns the offset of `wallMs` from the monotonic clock. `wallMs` was read between the monotonic time `beforeMs` and now, and was
+   * truncated to whole milliseconds.
    */
   #offsetOf(wallMs: number, beforeMs: number): ClockOffset {
     return { minMs: wallMs - this.options.clock.monotonicMs(), maxMs: wallMs + 1 - beforeMs }

@@ -2,21 +2,21 @@ import type { TimeWatermark } from '../../eventstore/index.js'
 import { CLOCK_TOLERANCE_MS } from './clock-quorum.js'
 import type { ClusterTime } from './cluster-clock.js'
 
-/** The upper limit on how long the clocks and the policy must be stable before events are watermarked or deleted. */
+/** The longest period for which the clocks and the policy must be stable before events are watermarked or deleted. */
 const STABILITY_WINDOW_MS_MAX = 60 * 60_000
-/** Sealing this often means that an event outlives the retention time by at most a quarter. */
+/** With four seals per retention time, an event is deleted at most 25% later than the retention time specifies. */
 const SEALS_PER_RETENTION_TIME = 4
 
 /** The input of `planDeletion`: one replica's view of its context. */
 export interface DeletionFacts {
   /** The retention time, or Infinity if the context never deletes events. */
   readonly retentionMs: number
-  /** How long this node has observed this retention time, on its monotonic clock. */
+  /** How long ago this node first observed the current retention time, measured on its monotonic clock. */
   readonly policyAgeMs: number
   readonly time: ClusterTime
   /**
-   * Whether this round has already written a watermark. Under constant appends another one may always be due, which must not starve
-   * deletion.
+   * Whether this round has already written a watermark. A round writes at most one, because under constant appends a new watermark may
+   * always be due, which would starve deletion.
    */
   readonly hasMarked: boolean
   readonly nextToken: number

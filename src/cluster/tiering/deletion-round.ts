@@ -22,15 +22,15 @@ export class DeletionSuspendedError extends Error {
 export interface DeletionInput {
   readonly replica: ReplicaView
   readonly policy: RetentionPolicy
-  /** How long this node has observed the policy, on its monotonic clock. */
+  /** How long ago this node first observed the policy, measured on its monotonic clock. */
   readonly policyAgeMs: number
   readonly clusterClock: ClusterClock
 }
 
 /**
- * One round of deletion by age for a context. The leader executes the steps from `planDeletion`. Followers only plan, so that they can
- * report a suspension and are already tracking the clocks when they are elected. Contexts without deletion also watermark their sealed
- * segments, in case a policy is set later.
+ * One round of deletion by age for a context. The leader executes the steps from `planDeletion`. Followers plan without executing, so that
+ * they can report a suspension and already have clock readings when they become leader. Contexts with deletion disabled also watermark
+ * their sealed segments, in case a policy is set later.
  */
 export class DeletionRound {
   readonly #retentionMs: number

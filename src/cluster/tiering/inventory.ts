@@ -7,9 +7,7 @@ type TokenRange = readonly [from: number, to: number]
 /** The events that a member holds on its own disk. */
 export interface ReplicaInventory {
   readonly member: number
-  /**
-   * The membership revision that the member has seen. After reporting it, the member never offloads to a SECONDARY of an earlier revision.
-   */
+  /** The latest membership revision known to the member. From then on, the member never offloads to a SECONDARY of an earlier revision. */
   readonly revision: number
   readonly firstToken: number
   /** The offload watermark: no member has offloaded an event at or after this token. */
@@ -43,9 +41,9 @@ export function countOldEvents(inventories: readonly ReplicaInventory[]): number
 }
 
 /**
- * Returns whether a departing member may hold old events that would be lost without it. An event is safe if it is on a remaining SECONDARY,
- * or on all remaining primaries that responded. An unreachable member is assumed to hold everything, unless the group needs its removal in
- * order to commit appends.
+ * Returns whether a departing member may hold the last copy of old events. An event is safe if it is on a remaining SECONDARY, or on all
+ * remaining primaries that responded. An unreachable member is assumed to hold all events, unless the group cannot commit appends until
+ * that member is removed.
  */
 export function mayHoldLastCopy(
   departing: Member,
@@ -60,7 +58,7 @@ export function mayHoldLastCopy(
   const own = inventories.find(({ member }) => member === departing.id)
   if (own === undefined && (departing.role === 'PRIMARY' || departing.role === 'ACTIVE_BACKUP')) return false
   const primaries = staying('PRIMARY')
-  // A primary that has not seen the membership change may be about to offload more.
+  // A primary that has not seen the membership change may be about to offload more events.
   if (primaries.some(primary => primary.revision !== revision)) return true
   const isSafe = ([start, end]: TokenRange) => {
     const has = (inventory: ReplicaInventory) =>

@@ -19,13 +19,13 @@ const VALID_MS = 30_000
 /** Keeps a member in its role as long as it may hold the last copy of old events. Runs on the context's leader. */
 export class LastCopyGuard {
   readonly #inquiries = new WeakMap<object, Inquiry>()
-  /** The result of the last query, by store. */
+  /** The number of old events counted by the last inventory query, by store. */
   readonly #oldEventsHeld = new WeakMap<object, number>()
 
   constructor(private readonly options: ComponentOptions) {}
 
   /**
-   * Returns the departing members that must stay for now. Never blocks: without a recent response from the members, it returns all of them.
+   * Returns the departing members that must stay for now. Never blocks: if there is no recent inventory, all departing members must stay.
    */
   needed(record: ContextRecord, actual: readonly Member[]): Member[] {
     const leaving = departingMembers(actual, this.options.metadata().membersOf(record))
@@ -42,7 +42,7 @@ export class LastCopyGuard {
       : leaving
   }
 
-  /** Returns the total number of old events on all members at the last query. It increases while they fetch a departing member's events. */
+  /** Returns the number of old events on all members at the last query. It grows while the others fetch a departing member's events. */
   oldEventsHeld(record: ContextRecord): number {
     const store = this.options.eventStore.find(record)
     return (store && this.#oldEventsHeld.get(store)) ?? 0
@@ -51,13 +51,13 @@ export class LastCopyGuard {
   async #inquire(replica: ReplicaView, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: replica.desired.revision }
     this.#inquiries.set(replica.store, inquiry)
-    // The query fails if this node loses leadership, or if an active backup without a replica keeps a new leader from committing. Only
-    // removing that backup resolves the latter, and its files are retained or quarantined, so it alone may leave.
+    // The query fails if this node loses leadership, or if an active backup without a replica prevents a new leader from committing. The
+    // only fix for the second case is to remove that backup. Its files are retained or quarantined, so it alone may leave on failure.
     const free = await this.#findFree(replica, leaving).catch(() => this.#lostBackups(replica, leaving))
     inquiry.result = { atMs: this.options.clock.monotonicMs(), free }
   }
 
-  /** Returns the ids of the active backups whose node has lost its log, or reports that it no longer has that replica. */
+  /** Returns the ids of the active backups whose node has lost its log or reports no replica under that id. */
   async #lostBackups(replica: ReplicaView, leaving: readonly Member[]): Promise<number[]> {
     const lost: number[] = []
     for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
@@ -85,7 +85,7 @@ export class LastCopyGuard {
     const responses = await Promise.all(others.map(({ node }) => this.#queryInventory(node, replica.record)))
     const inventories = [await replica.inventory(), ...responses.flatMap(result => result ?? [])]
     this.#oldEventsHeld.set(replica.store, countOldEvents(inventories))
-    // A node that has lost its log continues under a new id with all the events that it still has.
+    // A node that has lost its log may leave, because it rejoins under a new id and keeps all its remaining events.
     const isReplaced = ({ id, node }: Member) =>
       replica.hasLostLog({ id, node }) &&
       replica.desired.members.some(member => member.node === node && storesEvents(member.role)) &&

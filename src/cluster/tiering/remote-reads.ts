@@ -33,7 +33,7 @@ export class RemoteReads {
     }
   }
 
-  /** Returns the reachable members' summaries of a segment, newest version first. They differ while a transformation is rewriting it. */
+  /** Returns each reachable member's summary of a segment, newest version first. Versions differ while a transformation is running. */
   async findSummaries(
     { name, group }: ContextKey,
     segment: number,
@@ -80,8 +80,8 @@ export class RemoteReads {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
-      // Not awaited, because the check waits for any running fetch, which may include this read. A new stub aborts the read through
-      // `signal`.
+      // Do not await the stub check: it waits for any running fetch, and this read may belong to that fetch. If the check replaces the
+      // stub, `signal` aborts this read.
       if (!isStubChecked) void eventStore.integrity.checkStub({ name, group }, summary.segment)
       isStubChecked = true
       await sleep(clock, RETRY_MS)
@@ -95,7 +95,7 @@ export class RemoteReads {
     )
   }
 
-  /** Returns the other replicas in order of preference: secondaries, then backups, which also retain all events, then primaries. */
+  /** Returns the other replicas in order of preference: secondaries, backups, primaries. The first two retain all events. */
   #candidates(group: number): string[] {
     const { members = [], self } = this.options.consensus.membershipOf(group) ?? {}
     const rank = (role: string) => (role === 'SECONDARY' ? 0 : role === 'PRIMARY' ? 2 : 1)

@@ -22,9 +22,9 @@ interface ConfirmRequest extends ContextKey {
 
 interface SummaryRequest extends ContextKey {
   readonly segment: number
-  /** The end of the requested range. If absent, only an existing file is described. Release 0.3.0 ignores this. */
+  /** The token after the requested range. If absent, the node describes only an existing file. Release 0.3.0 ignores this field. */
   readonly nextToken?: number | undefined
-  /** If set, files of at least this version in a reused preserved store also qualify. */
+  /** If set, the node may also describe a file from a preserved store that it is reusing, if the file has at least this version. */
   readonly versionMin?: number | undefined
 }
 
@@ -34,16 +34,16 @@ const DATA = { lane: 'data', timeoutMs: 10_000 } as const
 
 /** The RPCs that query another node's replica of a context. They fail with AXONIQ-7000. */
 export const ReplicaRpc = {
-  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, whether in its own or in spare files. */
+  /** Reads bytes of a segment file. Fails unless the node's replica or its spare files hold exactly the segment's records. */
   read: defineRpc<ReadRequest, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
   /**
-   * Succeeds if the node is a SECONDARY in the same revision, stores the segment's events durably, and has just verified them. The timeout
-   * allows for reading a 2 GiB segment from a slow disk.
+   * Succeeds if the node is a SECONDARY at the caller's membership revision, stores the segment's events durably, and has just verified
+   * them. The timeout allows for reading a 2 GiB segment from a slow disk.
    */
   confirm: defineRpc<ConfirmRequest, void>('/myelin.Retention/Confirm', { ...DATA, timeoutMs: 10 * 60_000 }),
   /**
-   * Describes the node's file for these tokens, or the file that it would have with the same segment boundaries. Returns null if it lacks
-   * the events.
+   * Describes the node's segment file for this token range. If the node's segment boundaries differ, describes a virtual file with the
+   * requested boundaries. Returns null if the node lacks the events.
    */
   summary: defineRpc<SummaryRequest, SegmentSummary | null>('/myelin.Retention/Summary', DATA),
   /** Returns the replica's inventory, or null if the context is not running on the node. */
@@ -78,7 +78,7 @@ export function replicaMethods(options: ComponentOptions): GrpcMethod[] {
       if (!replica.isCurrent) throw new Error('its role is changing')
     }),
     method(ReplicaRpc.summary, async request => {
-      // The caller may adopt this summary without any way to verify it, so a forked replica must not provide one.
+      // A forked replica must not respond with a summary, because the caller may adopt it without being able to verify it.
       const isForked = options.consensus.status(request.group)?.fork !== undefined
       const summary = isForked ? undefined : await summaryFor(ReplicaView.of(options, request), request)
       return summary ?? null
@@ -96,8 +96,8 @@ async function summaryFor(
 ) {
   if (replica === undefined) return undefined
   const { segments, options } = replica.state
-  // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, and the leader may need this segment to
-  // do so. Responding from the preserved files breaks that deadlock.
+  // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, but the leader may need this segment to
+  // build the snapshot. Responding from the preserved files breaks that deadlock.
   if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
     return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
   const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
@@ -107,8 +107,8 @@ async function summaryFor(
 }
 
 /**
- * Throws if the event volume may be unmounted. An empty context opens even on a bare mount point, and mounting the volume would hide the
- * offloaded events.
+ * Throws if the event volume may be unmounted. An empty context opens even on a bare mount point, and mounting the volume later would hide
+ * any events that were offloaded to this node.
  */
 async function requireVolume({ metadata, eventStore }: ComponentOptions): Promise<void> {
   for (const name of eventStore.corruptContexts.keys()) {

@@ -17,7 +17,7 @@ import type { ReplicaInventory } from './inventory.js'
 export class ReplicaView {
   readonly desired: GroupRecord
   readonly state: ContextStore['state']
-  /** The progress objects of `state`. They keep referring to it even after a state transfer has replaced the store's state. */
+  /** The progress objects of `state`. They stay bound to `state` even after a state transfer has replaced the store's current state. */
   readonly retention: RetentionProgress
   readonly transformations: TransformationProgress
 
@@ -62,7 +62,7 @@ export class ReplicaView {
     return this.desired.members.filter(({ role }) => role === 'SECONDARY')
   }
 
-  /** Returns whether this is both the member's desired role and its actual role. */
+  /** Returns whether `role` is both this member's desired role and its actual role. */
   is(role: GroupRole): boolean {
     const { members, self } = this.membership
     return this.desiredRole === role && members.some(member => member.id === self && member.role === role)
@@ -90,7 +90,7 @@ export class ReplicaView {
     return eventStore.durableRange(group)
   }
 
-  /** Ensures that a checkpoint covers the segment's events, and rejects otherwise. With `fullBefore`, they must also be in sealed files. */
+  /** Ensures that a checkpoint covers the segment's events, or rejects. If `end` is `fullBefore`, the events must also be sealed. */
   async makeDurable({ segment, nextToken }: SegmentSummary, end: 'fullBefore' | 'nextToken'): Promise<void> {
     if (this.options.eventStore.durableRange(this.record.group)[end] >= nextToken) return
     if ((await this.checkpoint())[end] < nextToken)

@@ -36,7 +36,7 @@ export class RetentionRound {
     const [partial] = this.#segments.offloaded.filter(
       ({ segment }) => segment < replica.state.segments.firstToken
     )
-    // A failure here must not block fetching the other segments, and the fetch below may still succeed for this one.
+    // A failure here must not block fetching the other segments. `#fetch` below may also still succeed for this segment.
     const failure = partial && (await this.#restore(partial).then(() => undefined, reasonOf))
     if (replica.desiredRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
     else if (replica.is('PRIMARY')) await this.#offload(Math.min(oldBefore, replica.retention.expiredBefore))
@@ -47,8 +47,8 @@ export class RetentionRound {
   }
 
   /**
-   * Fetches the rest of a partially deleted segment. A member with different segment boundaries removes the deleted events, and then cannot
-   * serve the original file.
+   * Fetches the remaining events of a partially deleted segment. A member with different segment boundaries removes the deleted events from
+   * its disk, and can then no longer serve the original file.
    */
   async #restore(summary: SegmentSummary): Promise<void> {
     if (this.#segments.isHeld) throw new Error("a backup or a state transfer is copying this node's files")
@@ -61,8 +61,8 @@ export class RetentionRound {
   }
 
   /**
-   * Whether the context has a usable SECONDARY. One that was removed and added again does not count until its old member has left, and then
-   * starts empty.
+   * Whether the context has a usable SECONDARY. A SECONDARY that was removed and re-added is not usable until its old member id has left
+   * the group. It then starts with no data.
    */
   get #hasSecondary(): boolean {
     const { secondaries, membership } = this.replica
@@ -119,13 +119,13 @@ export class RetentionRound {
     }
   }
 
-  /** Fetches offloaded segments back, newest first, so that the others are still recovered if the oldest are lost everywhere. */
+  /** Fetches offloaded segments back, newest first. If the oldest segments are lost everywhere, the newer segments are still recovered. */
   async #fetch(): Promise<void> {
     const { fs, directory, freeBytesMin } = this.replica.store.options
     await this.#reclaimLocalFiles()
     for (const summary of this.#segments.offloaded.reverse().slice(0, SEGMENTS_MAX)) {
       if (!this.replica.isCurrent) return
-      // Leave twice the minimum free, so that old events do not consume the space needed for appends.
+      // Keep twice the minimum disk space free, so that old events do not consume the space needed for appends.
       if ((await fs.freeBytes(directory)) - summary.fileLength < 2 * freeBytesMin)
         throw new Error(
           `The disk of ${directory} does not have enough free space for the offloaded events that this node must fetch. Free up space, or add a SECONDARY with more capacity`
@@ -148,7 +148,7 @@ export class RetentionRound {
         offloaded.delete(segment)
         this.#log(summary, 'restored an offloaded segment from a local file')
       } catch (error) {
-        // The file may itself be a stub, or may still be being copied.
+        // Ignore a mismatch: the file may itself be a stub, or an incomplete copy.
         if (!(error instanceof StorageCorruptionError)) throw error
         this.options.log.debug(
           { reason: error.message },

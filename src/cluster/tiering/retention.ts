@@ -26,14 +26,14 @@ export interface RetentionStatus {
 }
 
 interface Progress {
-  /** When the next round is due, on the monotonic clock. Infinity while a round is running. */
+  /** Monotonic time at which the next round is due. Infinity while a round is running. */
   dueMs: number
   /** The number of consecutive failed rounds. */
   failures: number
   problem?: string | undefined
   /** Why deletion by age is suspended. */
   suspension?: string | undefined
-  /** The retention time used for deletion, and when this node first saw it on the monotonic clock. */
+  /** The retention time used for deletion, and the monotonic time at which this node first observed it. */
   deletion?: { readonly retentionMs: number; readonly sinceMs: number } | undefined
 }
 
@@ -73,7 +73,7 @@ export class Retention {
   get failures(): ContextFailure[] {
     return this.#replicas().flatMap(replica => {
       const { problem, suspension } = this.#progressOf(replica)
-      // A new SECONDARY cannot confirm segments until it has caught up. If that stalls, it is reported as a stuck membership change.
+      // A new SECONDARY cannot confirm segments until it has caught up. A stalled catch-up is reported as a stuck membership change.
       const awaitsMember =
         replica.desiredRole === 'PRIMARY' && replica.record.settled < replica.desired.revision
       if (problem === undefined || suspension !== undefined || awaitsMember) return []

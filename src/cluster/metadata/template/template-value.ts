@@ -64,7 +64,7 @@ export class TemplateValue {
     return this.#node.items.map(({ key, value }) => [String(key), this.#child(`.${key}`, value, key)])
   }
 
-  /** Returns the values of these keys, and throws if there is any other key. As in properties, keys ignore case and dashes. */
+  /** Returns the values of these keys, and throws on any other key. As with configuration properties, matching ignores case and dashes. */
   fields<Key extends string>(...keys: Key[]): Record<Key, TemplateValue> {
     const fields = new Map(keys.map(key => [key, this.#child(`.${key}`, undefined, undefined)]))
     for (const [written, value] of this.entries()) {

@@ -17,7 +17,7 @@ type Stores = ReadonlyMap<string, PreservedStoreInfo | undefined>
 const WAIT_MS_MAX = 10_000
 const RETRY_MS = 100
 
-/** Selects the store from which a new context is initialised: one restored on a connected node, or else the newest preserved one. */
+/** Selects the initial store of a new context: a store restored from a backup on a connected node, or else the newest preserved store. */
 export class InitialStoreSelector {
   constructor(private readonly options: InitialStoreSelectorOptions) {}
 
@@ -39,8 +39,8 @@ export class InitialStoreSelector {
       .filter(([, store]) => store && newerFirst(store, newest) === 0)
       .map(([one]) => one)
       .sort()
-    // A manifest may wrongly say "classic", so consult the metadata too. This also applies to the store of an earlier context with this
-    // name, which is still the newest if its successor was deleted before it opened.
+    // A manifest may wrongly mark a DCB store as classic, so also check the metadata. Do so even for the store of an older context with
+    // this name. That store is still the newest if the later context was deleted before it opened.
     const wasDcb = newest.dcb || (newest.contextId !== BACKUP_CONTEXT_ID && before?.dcb === true)
     if (wasDcb !== dcb)
       throw new ServerError(
@@ -51,8 +51,8 @@ export class InitialStoreSelector {
   }
 
   /**
-   * Finds at most one restored store. This node's store wins, since the operator sent the command here; any other must be the only
-   * candidate.
+   * Finds at most one store restored from a backup. A store on this node takes precedence, because the operator sent the command here. A
+   * store on another node is used only if it is the sole candidate.
    */
   async #findRestored(name: string, isPreserved: boolean): Promise<Stores> {
     const { node: self, query, connected } = this.options
@@ -82,8 +82,8 @@ export class InitialStoreSelector {
   }
 
   /**
-   * Queries all nodes for their preserved stores. A majority of the former primaries suffices, because one of them has every committed
-   * entry (Raft §5.4.1).
+   * Queries all nodes for their preserved stores. Responses from a majority of the former primaries suffice, because any majority includes
+   * a node with every committed entry (Raft §5.4.1).
    */
   async #queryAll({ name, contextId, primaries }: PreservedContext): Promise<Stores> {
     const { node: self, metadata, query, connected, clock } = this.options
@@ -106,7 +106,7 @@ export class InitialStoreSelector {
     }
     const holders = primaries.filter(node => stores.get(node)?.contextId === contextId)
     if (holders.length * 2 > primaries.length) {
-      // A longer log on another node was either never committed, or abandoned in a quorum-loss recovery.
+      // If another node has a longer log, its extra entries were either never committed or abandoned in a quorum-loss recovery.
       const newest = holders.map(node => stores.get(node)!).sort(newerFirst)[0]!
       return new Map([...stores].filter(([, store]) => store && newerFirst(store, newest) === 0))
     }

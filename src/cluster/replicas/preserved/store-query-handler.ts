@@ -19,13 +19,11 @@ export interface StoreQueryHandlerOptions extends ComponentOptions {
   readonly hasPreserved: (contextId: number) => boolean
 }
 
-/** Responds to peers' queries about this node's stores, which they use to decide whether a preserved store can be reused. */
+/** Responds to queries about this node's stores. Peers use the responses to decide whether a preserved store can be reused. */
 export class StoreQueryHandler {
   constructor(private readonly options: StoreQueryHandlerOptions) {}
 
-  /**
-   * Describes this node's preserved or restored store with this name, if any. Rejects with AXONIQ-2107 while the deletion is in progress.
-   */
+  /** Describes this node's preserved or restored store with this name. Rejects with AXONIQ-2107 while the context is being deleted. */
   async store({ name, contextId }: PreservedStoreRequest): Promise<PreservedStoreResponse> {
     const { eventStore, hasPreserved } = this.options
     const isFromBackup = contextId === BACKUP_CONTEXT_ID
@@ -44,7 +42,7 @@ export class StoreQueryHandler {
     }
   }
 
-  /** Returns the replica's next token, and the stamp of the transaction that contains `token` if it has that event. */
+  /** Returns the replica's next token. If the replica has the event at `token`, also returns the stamp of that event's transaction. */
   async history({ name, group, token }: HistoryRequest): Promise<HistoryResponse> {
     const { eventStore, sequencer } = this.options
     await sequencer.readBarrier?.(group)
@@ -58,7 +56,7 @@ export class StoreQueryHandler {
         ? new OfflineSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
     ).catch(async (error: unknown) => {
-      // Fall back to the record header. Failing would deadlock: the caller cannot rejoin, and a repair or --accept-loss may need the caller.
+      // Use the record header instead. An error could deadlock: the caller could not rejoin, yet repair or --accept-loss may need it.
       if (!(error instanceof StorageCorruptionError)) throw error
       const found = await readStampFromHeader(segments.integrity.source, segments.segmentOf(token), token)
       if (found === undefined) throw error

@@ -18,19 +18,19 @@ interface Check {
   verified?: LastEvent
   state: 'due' | 'running' | 'fits' | 'refused'
   report: UnverifiedStore
-  /** When to retry a failed repair, on the monotonic clock. */
+  /** Monotonic time at which to retry a failed repair. */
   retryAtMs?: number
 }
 
 class RepairError extends Error {}
 
 const POLL_MS = 1000
-/** Long, because each attempt reads all files. */
+/** The delay is long because each repair attempt reads all files. */
 const REPAIR_RETRY_MS = 15_000
 
 /**
  * Delays the creation of a local replica until its preserved store is verified to match the context. The files are read in the background,
- * because that can take minutes. Corrupt event files are repaired; apart from that, a store that does not match is never modified.
+ * because that can take minutes. A store that does not match is never modified, except to repair corrupt event files.
  */
 export class PreservedStoreVerifier {
   readonly #checks = new Map<number, Check>()
@@ -135,7 +135,7 @@ export class PreservedStoreVerifier {
     )
       return 'The directory from which the context was created no longer exists'
     if (check.verified === undefined) await eventStore.preserved.verifyState(directory)
-    // The initial member's event files are scrubbed once it is running. It can then serve its intact events and use every repair source.
+    // Skip the initial member's event files. They are scrubbed once it runs, when it can serve intact events and use all repair sources.
     if (report.isFirst) return undefined
     check.verified ??= await this.#verifyOrRepair(directory, record)
     const { token, last } = check.verified
@@ -177,8 +177,8 @@ export class PreservedStoreVerifier {
   }
 
   /**
-   * Initialises the context from a store. The log resumes at the store's index and term, because the event files refer to them. It never
-   * includes entry 1, so new members always receive a state transfer.
+   * Initialises the context from a store. The new log resumes after the store's index and term, because the event files refer to that
+   * position. The log never contains entry 1, so new members always receive a state transfer.
    */
   async #initialiseFrom(directory: string, record: ContextRecord, member: Member): Promise<void> {
     const { preserved } = this.options.eventStore

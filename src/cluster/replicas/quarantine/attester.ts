@@ -19,8 +19,8 @@ const ATTESTATIONS_MAX = 2
 class PlaceholderError extends Error {}
 
 /**
- * Returns the members that must retain all events of a context. This excludes primaries if there is a SECONDARY, because they offload old
- * events.
+ * Returns the members that must retain all events of a context. If there is a SECONDARY, primaries are excluded, because they offload their
+ * old events.
  */
 export function archivingMembers(members: readonly Member[]): Member[] {
   const hasSecondary = members.some(({ role }) => role === 'SECONDARY')
@@ -29,7 +29,7 @@ export function archivingMembers(members: readonly Member[]): Member[] {
 
 /** Attests that this node has a range of events intact and will retain them, so that another node can purge its quarantined copy. */
 export class Attester {
-  /** The queue is bounded, because each peer sends one request at a time. */
+  /** Serialises attestations. Its queue is bounded, because each peer sends one request at a time. */
   readonly #mutex = new Mutex()
 
   constructor(private readonly options: ComponentOptions) {}
@@ -62,12 +62,12 @@ export class Attester {
     if (eventStore.durableRange(record.group).nextToken < request.to)
       throw new Error(`it does not have the event with token ${request.to - 1}`)
     await this.#verify(store, request).catch(async (error: unknown) => {
-      // Report the corruption: the caller's files may be the last intact copy, and they are used to repair only known corruption.
+      // Record the corruption. The caller's files may be the last intact copy, and only recorded corruption is repaired from them.
       if (error instanceof StorageCorruptionError)
         await eventStore.integrity.check(record, [[request.from, request.to]])
       throw error
     })
-    // With stale metadata, this node might attest although it has been removed itself, or although the caller's files must be preserved.
+    // Catch up with `_admin`. Stale metadata could hide this node's own removal, or a request to preserve the caller's files.
     await sequencer.readBarrier?.(ADMIN_GROUP)
     const now = metadata().findById(request.contextId)
     if (

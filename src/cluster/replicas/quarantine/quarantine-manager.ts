@@ -21,9 +21,9 @@ interface EntryState {
   events?: QuarantinedEvents & { readonly files: readonly string[] }
   keptBecause: string
   attempts: number
-  /** When the next purge attempt is due, on the monotonic clock. */
+  /** Monotonic time at which the next purge attempt is due. */
   dueMs: number
-  /** The range that failed attestation last time. It is requested first, so that members do not read the other ranges for nothing. */
+  /** The range that failed attestation last time. It is requested first, so that a repeated failure wastes no reads of other ranges. */
   doubtful?: QuarantinedRange | undefined
   /** Whether an operator command or the automatic purge is modifying the entry. */
   isLocked?: boolean
@@ -170,7 +170,7 @@ export class QuarantineManager {
     this.start()
   }
 
-  /** Reloads the entries. Serialised, because an older listing that finished later would drop entries found by a newer one. */
+  /** Reloads the entries. Calls are serialised, because a slow, older listing could otherwise drop entries that a newer listing found. */
   #refresh(): Promise<void> {
     return this.#refreshMutex.run(() => this.#readEntries())
   }
@@ -194,7 +194,7 @@ export class QuarantineManager {
 
   async #eventsOf(state: EntryState): Promise<QuarantinedEvents> {
     const { eventStore } = this.options
-    // Retention may reclaim files from the entry, and an operator may add some.
+    // The file list can change: retention may reclaim files from the entry, and an operator may add files.
     const files = await eventStore.quarantine.eventFiles(state.entry.directory)
     if (!isDeepStrictEqual(files, state.events?.files))
       state.events = { files, ...(await eventStore.quarantineReader.findEvents(state.entry)) }
@@ -249,8 +249,8 @@ export class QuarantineManager {
   }
 
   /**
-   * Returns the nodes that can attest an entry, and their current cluster id. Quorum-loss recovery changes that id but retains the
-   * contexts.
+   * Returns the nodes that can attest an entry, and their current cluster id. That id may differ from the entry's, because quorum-loss
+   * recovery assigns a new cluster id but retains the contexts.
    */
   #attesters(entry: QuarantineEntry): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
     const metadata = this.options.metadata()
