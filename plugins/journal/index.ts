@@ -22,6 +22,19 @@ import { DirectoryLock } from './directory-lock.js'
 
 const IDENTITY_MAX = 2 ** 32 - 1
 
+const BYTE_METRICS = [
+  [counter, 'writtenBytes', 'myelin.journal.written', 'Bytes written to the journal'],
+  [gauge, 'queuedBytes', 'myelin.journal.queued', 'Bytes waiting to be written to the journal'],
+  [gauge, 'liveBytes', 'myelin.journal.live', 'Bytes of journal records that are still needed'],
+  [
+    gauge,
+    'fileBytes',
+    'myelin.journal.size',
+    'Size of the journal files, excluding spare files and the reserve'
+  ],
+  [counter, 'carriedBytes', 'myelin.journal.carried', 'Bytes of live entries copied out of old journal files']
+] as const
+
 /** Provides the on-disk journal, and the file system that all storage uses. */
 export default definePlugin({
   name: 'journal',
@@ -98,35 +111,8 @@ function journalMetrics(services: Services): MetricsSource {
         'Journal fsyncs that ran on the event loop instead of in the thread pool',
         stats.syncsInLoop ?? 0
       )
-      yield counter('myelin.journal.written', 'Bytes written to the journal', stats.writtenBytes, {}, 'bytes')
-      yield gauge(
-        'myelin.journal.queued',
-        'Bytes waiting to be written to the journal',
-        stats.queuedBytes,
-        {},
-        'bytes'
-      )
-      yield gauge(
-        'myelin.journal.live',
-        'Bytes of journal records that are still needed',
-        stats.liveBytes,
-        {},
-        'bytes'
-      )
-      yield gauge(
-        'myelin.journal.size',
-        'Size of the journal files, excluding spare files and the reserve',
-        stats.fileBytes ?? 0,
-        {},
-        'bytes'
-      )
-      yield counter(
-        'myelin.journal.carried',
-        'Bytes of live entries copied out of old journal files',
-        stats.carriedBytes ?? 0,
-        {},
-        'bytes'
-      )
+      for (const [measure, field, name, description] of BYTE_METRICS)
+        yield measure(name, description, stats[field] ?? 0, {}, 'bytes')
     }
   }
 }

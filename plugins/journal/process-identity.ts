@@ -33,9 +33,8 @@ export function parseIdentity(content: string): ProcessIdentity | undefined {
   let value: unknown
   try {
     value = JSON.parse(content)
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined
-    throw error
+  } catch {
+    return undefined
   }
   if (typeof value !== 'object' || value === null) return undefined
   const { pid, started = '', place = '' } = value as Record<string, unknown>

@@ -31,9 +31,7 @@ export function translateEngineError(error: unknown, directory: string): unknown
   if (kind === 'full') {
     return new StorageFullError(
       `The disk that holds the state store in ${directory} is full: free up some space`,
-      {
-        cause: error
-      }
+      { cause: error }
     )
   }
   if (kind === 'locked') {

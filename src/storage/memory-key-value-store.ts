@@ -6,6 +6,7 @@ import {
   type KeyValueStore,
   StoreClosedError
 } from './key-value-store.js'
+import { lowerBound } from './lower-bound.js'
 
 /** Immutable, so that each iterator sees a consistent snapshot. Keys are latin1 strings, which sort in the same order as their bytes. */
 interface Table {
@@ -138,17 +139,6 @@ function bounds(table: Table, range: KeyRange): readonly [from: number, to: numb
     lowerBound(table.keys, range.gte.toString('latin1')),
     lowerBound(table.keys, range.lt.toString('latin1'))
   ]
-}
-
-function lowerBound(sorted: readonly string[], key: string): number {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (sorted[middle]! < key) low = middle + 1
-    else high = middle
-  }
-  return low
 }
 
 function merge(table: Table, changes: Changes): Table {

@@ -52,6 +52,8 @@ export type TransferResult =
   | { readonly ok: true; readonly position: GroupPosition; readonly chunks: number; readonly bytes: number }
   | { readonly ok: false; readonly reason: FailureReason; readonly message: string }
 
+type Completed = Extract<TransferResult, { ok: true }>
+
 export interface SendRequest {
   readonly header: TransferHeader
   /** Always released, whether or not the transfer succeeds. */
@@ -192,7 +194,7 @@ export class StateTransfers {
     await Promise.allSettled(running.map(({ done }) => done))
   }
 
-  async #send(request: SendRequest, frames: FrameStream): Promise<TransferResult> {
+  async #send(request: SendRequest, frames: FrameStream): Promise<Completed> {
     const { source } = request
     const onChunk = (bytes: number) => {
       this.stats.sentChunks++
@@ -209,7 +211,7 @@ export class StateTransfers {
     throw failure
   }
 
-  async #receive(request: ReceiveRequest, frames: FrameStream): Promise<TransferResult> {
+  async #receive(request: ReceiveRequest, frames: FrameStream): Promise<Completed> {
     const limit = this.#limits.inMax + this.#limits.smallInMax
     if (this.#closed || this.stats.receiving > limit) {
       const failure = busy('receives', limit)
@@ -240,10 +242,7 @@ export class StateTransfers {
   }
 
   /** Runs a transfer on the stream, and always ends or aborts the stream afterwards. */
-  async #run(
-    stream: PeerStream,
-    task: (frames: FrameStream) => Promise<TransferResult>
-  ): Promise<TransferResult> {
+  async #run(stream: PeerStream, task: (frames: FrameStream) => Promise<Completed>): Promise<Completed> {
     const done = task(new FrameStream(stream, this.options.clock, this.#limits.stallMs))
     const running = { stream, done }
     this.#running.add(running)
@@ -262,15 +261,13 @@ export class StateTransfers {
     }
   }
 
-  #ended(header: TransferHeader, result: TransferResult): TransferResult {
+  #ended(header: TransferHeader, result: Completed): TransferResult {
+    const { chunks, bytes, position } = result
     this.stats.completed++
-    if (result.ok) {
-      const { chunks, bytes, position } = result
-      this.options.log.info(
-        { ...header, index: position.index, pieces: chunks, bytes },
-        'state transfer completed'
-      )
-    }
+    this.options.log.info(
+      { ...header, index: position.index, pieces: chunks, bytes },
+      'state transfer completed'
+    )
     return result
   }
 

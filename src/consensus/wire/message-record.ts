@@ -7,23 +7,6 @@ import type { GroupMessage } from '../ports.js'
  * A message is encoded as type, group, to, from, a bit mask of the non-zero fields, and their values in bit order. Newer versions add
  * higher bits, whose values follow the known ones and are ignored.
  */
-const Field = {
-  term: 1 << 0,
-  logTerm: 1 << 1,
-  index: 1 << 2,
-  commit: 1 << 3,
-  vote: 1 << 4,
-  hint: 1 << 5,
-  readSequence: 1 << 6,
-  context: 1 << 7,
-  voteCommit: 1 << 8,
-  voteCommitTerm: 1 << 9,
-  reject: 1 << 10,
-  force: 1 << 11,
-  entries: 1 << 12,
-  snapshot: 1 << 13
-} as const
-
 const NUMBERS = [
   'term',
   'logTerm',
@@ -36,6 +19,9 @@ const NUMBERS = [
   'voteCommit',
   'voteCommitTerm'
 ] as const
+
+/** The mask bits that follow those of `NUMBERS`. */
+const Field = { reject: 1 << 10, force: 1 << 11, entries: 1 << 12, snapshot: 1 << 13 } as const
 
 const MASK_MAX = 2 ** 31 - 1
 const ENTRY_BYTES_MIN = 3

@@ -1,3 +1,5 @@
+import { lowerBound } from '../lower-bound.js'
+
 /** The location of a record: the serial number of its file, and its offset and length in that file. */
 export interface RecordAddress {
   readonly serial: number
@@ -108,14 +110,7 @@ export class RunList {
 
   /** Returns the slot of the first run that starts after `index`. */
   #slotAfter(index: number): number {
-    let low = this.#head
-    let high = this.#end
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#firstIndex[middle]! <= index) low = middle + 1
-      else high = middle
-    }
-    return low
+    return lowerBound(this.#firstIndex, index + 1, this.#head, this.#end)
   }
 
   #runAt(slot: number): EntryRun {

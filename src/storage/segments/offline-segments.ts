@@ -158,7 +158,7 @@ export class OfflineSegments {
   }
 
   #corruptionError(segment: number, detail: string): Error {
-    return corruptSegmentError({ path: segmentPath(this.location, segment), position: 0 }, detail)
+    return corruptSegmentError(segmentPath(this.location, segment), 0, detail)
   }
 }
 

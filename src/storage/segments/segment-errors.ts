@@ -1,11 +1,6 @@
 import { StorageCorruptionError } from '../storage-errors.js'
 import type { SegmentSummary } from './types.js'
 
-export interface FilePosition {
-  readonly path: string
-  readonly position: number
-}
-
 /** A segment that is needed to open a replica is corrupt. The replica stays closed until the file is repaired. */
 export class UnreadableSegmentError extends StorageCorruptionError {
   constructor(
@@ -19,12 +14,13 @@ export class UnreadableSegmentError extends StorageCorruptionError {
 
 /** Creates the error for a corrupt segment file. Its message gives the location, the problem and the remedy. */
 export function corruptSegmentError(
-  at: FilePosition,
+  path: string,
+  position: number,
   detail: string,
   cause?: unknown
 ): StorageCorruptionError {
   return new StorageCorruptionError(
-    `Event segment ${at.path} is corrupt at byte ${at.position}: ${detail}. ` +
+    `Event segment ${path} is corrupt at byte ${position}: ${detail}. ` +
       'A running node repairs its files from other replicas. If no replica has these events, "myelin status" explains how to repair them from a backup',
     cause === undefined ? undefined : { cause }
   )

@@ -50,12 +50,12 @@ export async function verifySegment(
   try {
     const size = await file.size()
     if (size !== expected.fileLength)
-      throw corruptSegmentError({ path, position: size }, `the file should have ${expected.fileLength} bytes`)
+      throw corruptSegmentError(path, size, `the file should have ${expected.fileLength} bytes`)
     const found = await scanFile(file, expected, visit)
     const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
     const hasFooter = size === expected.dataLength || (await hasValidFooter(file, expected))
     if (!isWhole || !hasFooter)
-      throw corruptSegmentError({ path, position: expected.dataLength }, 'it is not the expected segment')
+      throw corruptSegmentError(path, expected.dataLength, 'it is not the expected segment')
   } finally {
     await file.close()
   }
@@ -103,7 +103,6 @@ export function scanFile(
 export function exactReader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
   return async (target, position) => {
     const count = await file.read(target, position)
-    if (count < target.length)
-      throw corruptSegmentError({ path: file.path, position: position + count }, 'the file is truncated')
+    if (count < target.length) throw corruptSegmentError(file.path, position + count, 'the file is truncated')
   }
 }

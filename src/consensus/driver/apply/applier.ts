@@ -75,14 +75,9 @@ export class Applier implements ApplyTask {
   #applyNext(entry: Entry): void {
     const applied = this.deps.state.index
     try {
-      if (entry.index <= applied) {
-        this.#skip(entry)
-        return
-      }
-      if (entry.index !== applied + 1) {
-        throw new Error(`entry ${entry.index} does not follow ${applied}`)
-      }
-      this.#apply(entry)
+      if (entry.index <= applied) this.#skip(entry)
+      else if (entry.index === applied + 1) this.#apply(entry)
+      else throw new Error(`entry ${entry.index} does not follow ${applied}`)
     } catch (error) {
       this.deps.state.applyFailed(entry, error)
     }

@@ -1,32 +1,7 @@
 import type { LogStorage } from '../../../storage/index.js'
 import { Role } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
-import type { Replica } from '../group/replica.js'
-import type { Appender } from '../log/appender.js'
-import type { CommitGate } from '../members/commit-gate.js'
-
-export interface StartingGroup {
-  readonly id: number
-  readonly components: {
-    readonly replica: Pick<
-      Replica,
-      | 'core'
-      | 'applied'
-      | 'isSoleVoter'
-      | 'membership'
-      | 'failure'
-      | 'fork'
-      | 'isRunning'
-      | 'withCore'
-      | 'wake'
-      | 'watch'
-    >
-    readonly gate: Pick<CommitGate, 'commitsLocally'>
-    readonly appender: Pick<Appender, 'writeBootstrapEntries'>
-  }
-  readonly isBusy: boolean
-  readonly isStuck: boolean
-}
+import type { Group } from '../group/group.js'
 
 /**
  * Starts a group, and resolves once all entries known to be committed are applied.
@@ -36,7 +11,7 @@ export interface StartingGroup {
  * startup does not wait for a full disk, since the others serve clients. A state machine that must never roll back still replays its log.
  */
 export function startGroup(
-  group: StartingGroup,
+  group: Group,
   log: Pick<LogStorage, 'lastIndex'>,
   { needsDurableCommit }: Pick<StateMachine, 'needsDurableCommit'>
 ): Promise<void> {

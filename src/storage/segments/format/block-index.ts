@@ -1,3 +1,4 @@
+import { lowerBound } from '../../lower-bound.js'
 import type { TransactionRecord } from '../types.js'
 import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { RECORD_HEADER_BYTES } from './record-header.js'
@@ -46,12 +47,12 @@ export class BlockIndex {
 
   /** Returns the block that contains this token, which must be in the segment. */
   blockOfToken(token: number): number {
-    return lastAtMost(this.#tokens, this.#length, token - this.segment)
+    return lowerBound(this.#tokens, token - this.segment + 1, 0, this.#length) - 1
   }
 
   /** Returns the block that contains this file offset, which must be in the segment. */
   blockOfPosition(position: number): number {
-    return lastAtMost(this.#positions, this.#length, position)
+    return lowerBound(this.#positions, position + 1, 0, this.#length) - 1
   }
 
   addRecord(position: number, record: TransactionRecord): void {
@@ -114,15 +115,4 @@ function resized(values: Uint32Array<ArrayBuffer>, capacity: number): Uint32Arra
   const larger = new Uint32Array(Math.max(capacity, 1))
   larger.set(values.subarray(0, Math.min(values.length, capacity)))
   return larger
-}
-
-function lastAtMost(values: Uint32Array, length: number, limit: number): number {
-  let low = 0
-  let high = length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (values[middle]! <= limit) low = middle + 1
-    else high = middle
-  }
-  return low - 1
 }

@@ -87,11 +87,6 @@ export class SegmentRetention {
     }
   }
 
-  /** Runs the task exclusively of any offload, fetch or removal. */
-  runExclusive(task: () => Promise<void>): Promise<void> {
-    return this.#change(task)
-  }
-
   get isHeld(): boolean {
     return this.#holds > 0
   }
@@ -120,7 +115,7 @@ export class SegmentRetention {
    * `isStillSafe` returns false at the last moment.
    */
   offload(summary: SegmentSummary, evidence: Justification, isStillSafe: () => boolean): Promise<boolean> {
-    return this.#change(async replacement => {
+    return this.runExclusive(async replacement => {
       const { fs, cache } = this.options
       let isFull = false
       await writeStub(fs, replacement, summary).catch((error: unknown) => {
@@ -143,7 +138,7 @@ export class SegmentRetention {
 
   /** Downloads and verifies the segment from another node, and replaces the stub with it. */
   fetch(summary: SegmentSummary): Promise<void> {
-    return this.#change(async replacement => {
+    return this.runExclusive(async replacement => {
       await writeSynced(this.options.fs, replacement, this.chunks(summary))
       await this.#replaceStub(summary, replacement).catch((error: unknown) => {
         this.#find(summary)?.skipCorruptReplica(error)
@@ -157,7 +152,7 @@ export class SegmentRetention {
    * where it is, unless it is the expected segment.
    */
   restoreFrom(summary: SegmentSummary, path: string): Promise<void> {
-    return this.#change(async () => {
+    return this.runExclusive(async () => {
       const file = await this.options.fs.open(path, 'write')
       await file.sync().finally(() => file.close())
       await this.#replaceStub(summary, path)
@@ -171,7 +166,7 @@ export class SegmentRetention {
 
   /** Removes the files that end at or before the token. The deletion of their events must be recorded in a durable checkpoint. */
   removeBefore(token: number): Promise<void> {
-    return this.#change(async () => {
+    return this.runExclusive(async () => {
       const { fs, cache } = this.options
       for (const segment of this.isHeld ? [] : this.list.removeBefore(token)) {
         segment.closed = true
@@ -192,7 +187,8 @@ export class SegmentRetention {
     await this.#mutex.idle()
   }
 
-  async #change<T>(change: (replacement: string) => Promise<T>): Promise<T> {
+  /** Runs a change exclusively of any offload, fetch or removal. `replacement` is a temporary path, which is removed afterwards. */
+  async runExclusive<T>(change: (replacement: string) => Promise<T>): Promise<T> {
     const { fs, directory } = this.options
     const replacement = join(directory, REPLACEMENT_FILE)
     return this.#mutex.run(() => {
@@ -218,7 +214,7 @@ export class SegmentRetention {
     await this.blocks.readFully(segment, bytes, 0)
     segment.firstStoredAtMs = decodeRecordHeader(bytes, 0)?.storedAtMs
     if (segment.firstStoredAtMs !== undefined) return segment.firstStoredAtMs
-    throw corruptSegmentError({ path: segment.path, position: 0 }, 'its first record has no valid header')
+    throw corruptSegmentError(segment.path, 0, 'its first record has no valid header')
   }
 
   #require(summary: SegmentSummary): Segment {

@@ -93,7 +93,7 @@ export class SegmentRewriter {
     let neededBytes = RECORD_HEADER_BYTES
     for (let position = 0; position < dataLength; ) {
       if (neededBytes > dataLength - position)
-        throw corruptSegmentError({ path, position }, 'a record extends past the end of the data')
+        throw corruptSegmentError(path, position, 'a record extends past the end of the data')
       const bytes = Buffer.allocUnsafe(Math.min(Math.max(CHUNK_BYTES, neededBytes), dataLength - position))
       await this.blocks.readFully(this.old, bytes, position)
       const records: ReadRecord[] = []
@@ -112,7 +112,7 @@ export class SegmentRewriter {
       if (records.length > 0) yield records
     }
     if (chain.value !== recordsCrc)
-      throw corruptSegmentError({ path, position: dataLength }, 'its footer does not match its records')
+      throw corruptSegmentError(path, dataLength, 'its footer does not match its records')
   }
 
   /** Returns the header and the frames of the new record. */
@@ -120,7 +120,8 @@ export class SegmentRewriter {
     const { firstToken, count, logIndex, logTerm, storedAtMs } = header
     if (computeFramesCrc(frames) !== header.framesCrc)
       throw corruptSegmentError(
-        { path: this.old.path, position },
+        this.old.path,
+        position,
         `the events of the record with token ${firstToken} do not match its header`
       )
     const chunks: Buffer[] = []

@@ -97,10 +97,7 @@ export class BlockReader {
     const block = SegmentBlock.verify(location, bytes, regions)
     // A load for the cache may have started before the corruption was discovered.
     if (regions?.length && isForCache)
-      throw corruptSegmentError(
-        { path: segment.path, position: regions[0]!.position },
-        'an event does not match its checksum'
-      )
+      throw corruptSegmentError(segment.path, regions[0]!.position, 'an event does not match its checksum')
     return block
   }
 
@@ -111,25 +108,21 @@ export class BlockReader {
     const index = trailer === undefined ? undefined : decodeFooterIndex(bytes, trailer)
     const isOwn = trailer?.firstToken === segment.firstToken && trailer.nextToken === segment.nextToken
     if (isOwn && index !== undefined) return index
-    throw corruptSegmentError(
-      { path: segment.path, position: segment.dataLength },
-      'its footer does not match its checksum'
-    )
+    throw corruptSegmentError(segment.path, segment.dataLength, 'its footer does not match its checksum')
   }
 
   async #read(segment: Segment, target: Buffer, position: number): Promise<number> {
     if (segment.isOffloaded) return this.#readRemote(segment, target, position)
     const { corruption, path } = segment
     if (corruption !== undefined && corruption.identity !== 'proven')
-      throw corruptSegmentError({ path, position: 0 }, corruption.reason)
+      throw corruptSegmentError(path, 0, corruption.reason)
     try {
       return await this.cache.files.read(segment, target, position)
     } catch (error) {
       if (segment.isOffloaded) return this.#readRemote(segment, target, position)
-      if (isMediumError(error))
-        throw corruptSegmentError({ path, position }, 'the disk cannot read it', error)
+      if (isMediumError(error)) throw corruptSegmentError(path, position, 'the disk cannot read it', error)
       if (segment.closed || (await segment.fs.exists(segment.path))) throw error
-      throw corruptSegmentError({ path: segment.path, position: 0 }, 'the file is missing', error)
+      throw corruptSegmentError(segment.path, 0, 'the file is missing', error)
     }
   }
 
@@ -145,10 +138,7 @@ export class BlockReader {
     }
     signal.throwIfAborted()
     if (this.readOffloaded === undefined)
-      throw corruptSegmentError(
-        { path: segment.path, position },
-        'its events have been offloaded to another node'
-      )
+      throw corruptSegmentError(segment.path, position, 'its events have been offloaded to another node')
     const firstReplica = segment.nextReplica
     await this.readOffloaded({ summary: summaryOf(segment)!, target, position, firstReplica, signal })
     segment.lastReplica = firstReplica
@@ -169,5 +159,5 @@ function locateBlock(segment: Segment, index: BlockIndex, block: number): BlockL
 }
 
 function truncatedError(segment: Segment, at: number): Error {
-  return corruptSegmentError({ path: segment.path, position: at }, 'the file is truncated')
+  return corruptSegmentError(segment.path, at, 'the file is truncated')
 }

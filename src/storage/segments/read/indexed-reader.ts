@@ -64,7 +64,8 @@ export class IndexedReader {
       token = Math.max(token, index.firstToken(index.blockOfPosition(position)))
       if (token >= segment.nextToken)
         throw corruptSegmentError(
-          { path: segment.path, position },
+          segment.path,
+          position,
           'the index points to this position, but no event starts here'
         )
       const found: number[] = []

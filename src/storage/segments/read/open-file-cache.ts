@@ -116,8 +116,5 @@ async function requireOwnTrailer(segment: Segment, file: OpenFile): Promise<void
   await file.read(bytes, expected.fileLength - TRAILER_BYTES)
   const found = summaryInTrailer(bytes, expected.fileLength)
   if (found === undefined || !isSameSegment(found, expected))
-    throw corruptSegmentError(
-      { path: segment.path, position: expected.dataLength },
-      'its footer is not the expected one'
-    )
+    throw corruptSegmentError(segment.path, expected.dataLength, 'its footer is not the expected one')
 }

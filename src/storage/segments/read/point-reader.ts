@@ -206,7 +206,8 @@ function eventIn(bytes: Buffer, offset: number): Buffer | undefined {
 
 function throwCorrupt(segment: Segment, position: number): never {
   throw corruptSegmentError(
-    { path: segment.path, position },
+    segment.path,
+    position,
     'the index points to this position, but there is no event with a valid checksum'
   )
 }

@@ -158,7 +158,7 @@ class RecordScan implements ScanResult {
   }
 
   #throwCorrupt(offset: number, detail: string): never {
-    throw corruptSegmentError({ path: this.source.path, position: this.#position + offset }, detail)
+    throw corruptSegmentError(this.source.path, this.#position + offset, detail)
   }
 }
 

@@ -61,7 +61,8 @@ export class SegmentBlock {
       if (this.offsets[i] === CORRUPT) {
         const { position } = this.corruptRegions.find(({ nextToken }) => nextToken > token)!
         throw corruptSegmentError(
-          { ...this.location, position },
+          this.location.path,
+          position,
           `the event with token ${token} does not match its checksum`
         )
       }
@@ -152,10 +153,7 @@ class BlockVerifier {
   }
 
   #throwCorrupt(detail: string): never {
-    throw corruptSegmentError(
-      { path: this.location.path, position: this.location.position + this.#offset },
-      detail
-    )
+    throw corruptSegmentError(this.location.path, this.location.position + this.#offset, detail)
   }
 }
 
@@ -170,7 +168,8 @@ export function readHeader(
   if (header !== undefined) return header
   const format = enough ? unsupportedFormat(bytes, offset) : undefined
   throw corruptSegmentError(
-    { path: location.path, position: location.position + offset },
+    location.path,
+    location.position + offset,
     format === undefined
       ? 'there is no valid record header'
       : `there is no valid record header (it has format ${format}, so a newer version may have written it)`

@@ -43,5 +43,5 @@ export async function scanSealed(
   ) {
     return
   }
-  throw corruptSegmentError({ path, position: length }, 'its footer does not match its records')
+  throw corruptSegmentError(path, length, 'its footer does not match its records')
 }

@@ -62,9 +62,6 @@ export class ShiftReader {
     await this.blocks.readFully(this.segment, bytes, position)
     const content = decode(bytes)
     if (content !== undefined) return content
-    throw corruptSegmentError(
-      { path: this.segment.path, position },
-      'its shift table does not match its checksum'
-    )
+    throw corruptSegmentError(this.segment.path, position, 'its shift table does not match its checksum')
   }
 }

@@ -155,10 +155,7 @@ export class SegmentRecovery {
     }
     if (expected.segment !== firstToken || expected.nextToken !== nextSegment) {
       const detail = `it contains events ${expected.segment} to ${expected.nextToken - 1}, but the next segment starts with ${nextSegment}`
-      throw corruptSegmentError(
-        { path: segment.path, position: expected.dataLength },
-        `${detail}; a file is missing or misnamed`
-      )
+      throw corruptSegmentError(segment.path, expected.dataLength, `${detail}; a file is missing or misnamed`)
     }
     segment.adopt(expected)
     // A stub contains nothing that the manifest lacks, so the next scrub rewrites a corrupt one.
@@ -200,7 +197,7 @@ export class SegmentRecovery {
       segment.nextToken === nextToken
         ? 'its records do not match the checkpoint'
         : `its checkpointed records end before token ${segment.nextToken}, but the checkpoint expects ${nextToken}`
-    throw corruptSegmentError({ path: segment.path, position: length }, detail)
+    throw corruptSegmentError(segment.path, length, detail)
   }
 
   async #scanActive(segment: Segment): Promise<void> {
@@ -210,7 +207,8 @@ export class SegmentRecovery {
       const size = await file.size()
       if (size < length) {
         throw corruptSegmentError(
-          { path: segment.path, position: size },
+          segment.path,
+          size,
           `the file is truncated; the checkpoint expects ${length} bytes`
         )
       }
@@ -229,15 +227,15 @@ export class SegmentRecovery {
     const read = async (target: Buffer, position: number) => {
       const count = await file.read(target, position).catch((error: unknown) => {
         throw isMediumError(error)
-          ? corruptSegmentError({ path: segment.path, position }, 'the disk cannot read it', error)
+          ? corruptSegmentError(segment.path, position, 'the disk cannot read it', error)
           : error
       })
       if (count < target.length)
-        throw corruptSegmentError({ path: segment.path, position: position + count }, 'the file is truncated')
+        throw corruptSegmentError(segment.path, position + count, 'the file is truncated')
     }
     const { extents, tailAt } = this.known
     if (countContiguous(extents, segment.firstToken) < extents.length)
-      throw corruptSegmentError({ path: segment.path, position: 0 }, 'its extents are not contiguous')
+      throw corruptSegmentError(segment.path, 0, 'its extents are not contiguous')
     segment.resume(extents.filter(extent => extent.length <= tailAt))
     segment.recentFrom = segment.dataLength
     segment.written = length
@@ -253,9 +251,7 @@ export class SegmentRecovery {
     try {
       return await fs.open(path, 'write')
     } catch (error) {
-      throw (await fs.exists(path))
-        ? error
-        : corruptSegmentError({ path, position: 0 }, 'the file is missing')
+      throw (await fs.exists(path)) ? error : corruptSegmentError(path, 0, 'the file is missing')
     }
   }
 

@@ -1,3 +1,4 @@
+import { lowerBound } from '../../lower-bound.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
 import { RECORD_HEADER_BYTES } from '../format/record-header.js'
 import type { Segment } from '../segment.js'
@@ -124,25 +125,12 @@ export class EventTail {
 
   /** Returns the first record whose first token is at least `token`. */
   #lowerBound(token: number): number {
-    let low = this.#head
-    let high = this.#tokens.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#tokens[middle]! < token) low = middle + 1
-      else high = middle
-    }
-    return low
+    return lowerBound(this.#tokens, token, this.#head)
   }
 
   #recordAt(segment: Segment, position: number): number {
-    let low = this.#lowerBound(segment.firstToken)
-    let high = this.#lowerBound(segment.nextToken)
-    while (low + 1 < high) {
-      const middle = (low + high) >>> 1
-      if (this.#positions[middle]! <= position) low = middle
-      else high = middle
-    }
-    return low
+    const second = this.#lowerBound(segment.firstToken) + 1
+    return lowerBound(this.#positions, position + 1, second, this.#lowerBound(segment.nextToken)) - 1
   }
 
   #compact(): void {
