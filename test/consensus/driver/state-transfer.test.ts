@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import type { ConsensusOptions } from '../../../src/consensus/index.js'
+import type { ConsensusOptions, Membership } from '../../../src/consensus/index.js'
 import { CheckpointingRecorder } from './checkpointing-recorder.js'
 import { GROUP, outcome, TestCluster, type TestNode } from './test-cluster.js'
 
@@ -270,4 +270,34 @@ t.test('a node keeps only a few states open, and waiting groups follow without d
   release()
   await cluster.until(() => recordersOf(c).every(({ installs }) => installs === 1), 200)
   t.same([openSources(), a.consensus.metrics.snapshotsFailed], [0, 0])
+})
+
+const UNUSABLE: [RegExp, (membership: Membership) => Membership][] = [
+  [/requires feature version 99/, membership => ({ ...membership, rules: 99 })],
+  [
+    /not a member in that state/,
+    membership => ({ ...membership, conf: { ...membership.conf, voters: [1, 2] } })
+  ]
+]
+
+t.test('a member rejects a state that excludes it or requires a newer feature version', async t => {
+  const cluster = await startCluster(t)
+  await leftBehind(t, cluster)
+  const { transfers } = cluster.a.consensus
+  const send = transfers.send.bind(transfers)
+  cluster.network.heal()
+  for (const [reason, change] of UNUSABLE) {
+    transfers.send = request => {
+      const { position } = request.source
+      const source = {
+        ...request.source,
+        position: { ...position, membership: change(position.membership!) }
+      }
+      return send({ ...request, source })
+    }
+    await cluster.until(() =>
+      cluster.a.status.peers.some(peer => reason.test(peer.transferFailures?.message ?? ''))
+    )
+    t.equal(recorderOf(cluster.c).installs, 0)
+  }
 })

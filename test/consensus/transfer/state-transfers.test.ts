@@ -1,4 +1,5 @@
 import t from 'tap'
+import { encodeChunkFrame, encodeNumber, FrameKind } from '../../../src/consensus/transfer/frames.js'
 import {
   decodeTransferHeader,
   encodeTransferHeader,
@@ -320,4 +321,25 @@ t.test('closing aborts all streams, but waits for an installation in progress', 
   const late = nodes.attempt(new SmallSource(3), new SmallSink())
   t.match(await late.received, { ok: false, reason: 'busy' })
   t.match(await late.sent, { ok: false, reason: 'refused' })
+})
+
+t.test('a frame that is out of sequence aborts the transfer, and nothing is installed', async t => {
+  const cases = [
+    [FrameKind.begin, encodeNumber(FrameKind.end), 'received', /unexpected frame of kind 4/],
+    [
+      FrameKind.chunk,
+      encodeChunkFrame({ number: 2, bytes: Buffer.of(1) }),
+      'received',
+      /Chunk 2 .* out of order/
+    ],
+    [FrameKind.end, encodeNumber(FrameKind.end, 2), 'received', /unexpected frame of kind 4/],
+    [FrameKind.ack, encodeNumber(FrameKind.ack, 4), 'sent', /acknowledged chunk 4 out of sequence/]
+  ] as const
+  for (const [kind, replacement, side, message] of cases) {
+    const change = (frame: Buffer) => (frame[0] === kind ? replacement : frame)
+    const attempt = new Nodes().attempt(new SmallSource(3), new SmallSink(), { change })
+    await Promise.all([attempt.sent, attempt.received])
+    t.match(await attempt[side], { ok: false, reason: 'broken', message })
+    t.equal(attempt.sink.committed, undefined)
+  }
 })

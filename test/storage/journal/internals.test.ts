@@ -331,3 +331,42 @@ t.test('a batch for 500 groups needs only one fsync', async t => {
   t.ok(journal.stats.liveBytes > 500 * 20)
   await journal.close()
 })
+
+t.test('group commit splits the queued batches at the size limit', async t => {
+  const journal = journalOn(new FaultyFileSystem({ seed: 1 }), { batchBytesMax: 2500 })
+  await journal.open(NO_CHECKPOINTS)
+  await Promise.all(
+    [1, 2, 3, 4, 5, 6, 7].map(index => journal.append([groupAppend(1, [entry(index, 1, 1000)])]))
+  )
+  t.match(journal.stats, { batches: 7, syncs: 4 }, 'the first batch alone, and then two at a time')
+  await journal.close()
+})
+
+t.test('a failure to roll back a write on a full disk is fatal', async t => {
+  const disk = new FaultyFileSystem({ seed: 1 })
+  const fatal: unknown[] = []
+  const journal = journalOn(disk, { onFatal: error => fatal.push(error) })
+  await journal.open(NO_CHECKPOINTS)
+  await journal.append([groupAppend(1, [entry(1)])])
+  const failure = new Error('cannot truncate')
+  const faults: Record<string, Error> = { write: new StorageFullError('full'), truncate: failure }
+  disk.injectFault(operation => faults[operation])
+  await t.rejects(journal.append([groupAppend(1, [entry(2)])]), failure)
+  disk.injectFault(undefined)
+  await t.rejects(journal.append([groupAppend(1, [entry(2)])]), failure)
+  await t.rejects(journal.beginErasure(), failure)
+  t.same(fatal, [failure])
+  await journal.close()
+})
+
+t.test('a run list grows when relocations split its runs', async t => {
+  const list = new RunList()
+  list.push(1, 100, { serial: 1, position: 0, length: 10 })
+  for (let index = 2; index <= 100; index += 2)
+    list.replace(index, 1, { serial: 2, position: index, length: 1 })
+  const indexes = Array.from({ length: 100 }, (_, i) => i + 1)
+  t.same(
+    indexes.map(index => list.find(index)?.position),
+    indexes.map(index => (index % 2 === 0 ? index : 0))
+  )
+})

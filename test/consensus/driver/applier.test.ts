@@ -1,0 +1,60 @@
+import t from 'tap'
+import { EntryKind, Message, MessageType } from '../../../src/consensus/core/index.js'
+import { Applier } from '../../../src/consensus/driver/apply/applier.js'
+
+/** Applies one batch to a state at index 5, and returns what happened to its entries. */
+function applyAtFive(entries: readonly (readonly [index: number, kind: number])[]): string[] {
+  const calls: string[] = []
+  const state = { index: 5 }
+  const applier: Applier = new Applier({
+    state: {
+      get index() {
+        return state.index
+      },
+      configure: ({ index }) => void calls.push(`configure ${index}`),
+      passConfiguration: ({ index }) => void calls.push(`pass ${index}`),
+      entryApplied: ({ index }) => void Object.assign(state, { index }),
+      batchApplied: () => {},
+      applyFailed: (_entry, error) => {
+        calls.push(String(error))
+        applier.stop()
+      }
+    },
+    machine: {
+      prepare: () => undefined,
+      apply: ({ index }) => calls.push(`apply ${index}`),
+      endBatch: () => undefined
+    },
+    persistCommit: () => undefined,
+    loop: { wakeApply: () => {} },
+    now: () => 0
+  })
+  const batch = new Message(MessageType.storageApply)
+  batch.entries = entries.map(([index, kind]) => ({ index, kind, term: 1, data: Buffer.of(1) }))
+  applier.add(batch)
+  applier.apply(1)
+  return calls
+}
+
+const { normal, confChange } = EntryKind
+
+t.test('entries that an installed state covers are not applied again', async t => {
+  t.same(
+    applyAtFive([
+      [4, confChange],
+      [5, normal],
+      [6, normal]
+    ]),
+    ['pass 4', 'apply 6']
+  )
+})
+
+t.test('a gap between entries stops the group', async t => {
+  t.same(
+    applyAtFive([
+      [6, normal],
+      [8, normal]
+    ]),
+    ['apply 6', 'Error: entry 8 does not follow 6']
+  )
+})
