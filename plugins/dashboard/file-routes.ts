@@ -1,9 +1,7 @@
 import { createHash } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { Type } from '../../src/api/index.js'
-import { readProduct } from '../../src/kernel/index.js'
+import { readBundledFile } from '../../src/kernel/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 
 const TYPES = {
@@ -44,11 +42,7 @@ export function fileRoutes(): HttpRoute[] {
 }
 
 async function load(name: string) {
-  const plain = await readFile(join(readProduct().directory, 'dist/bundle/dashboard', name)).catch(cause => {
-    throw new Error(`Cannot read the dashboard file ${name}. In a checkout, run "npm run bundle"`, {
-      cause
-    })
-  })
+  const plain = await readBundledFile(`dashboard/${name}`)
   return {
     plain,
     gzipped: gzipSync(plain),

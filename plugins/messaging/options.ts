@@ -1,18 +1,13 @@
 import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { type Logger, nodeIdentity, type Services, type Settings } from '../../src/kernel/index.js'
-import {
-  DEFAULT_PEER_OPTIONS,
-  DEFAULT_QUERY_OPTIONS,
-  type MessagingNode,
-  type MessagingOptions,
-  type PeerOptions
-} from '../../src/messaging/index.js'
+import type { MessagingNode, MessagingOptions, PeerOptions } from '../../src/messaging/index.js'
 import { GrpcEndpoint } from '../../src/wire/grpc/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const GIBIBYTE = 1024 ** 3
 const IN_PROGRESS_PER_GIBIBYTE = 25_000
+const UNSENT_BYTES_MAX = 32 * 1024 * 1024
 
 /** Reads the messaging options from the properties. */
 export function messagingOptions(settings: Settings): MessagingOptions {
@@ -31,8 +26,10 @@ export function messagingOptions(settings: Settings): MessagingOptions {
       waitingMax: settings.number(`${PREFIX}.command-queue-capacity-per-client`)
     },
     queries: {
-      ...DEFAULT_QUERY_OPTIONS,
       ...common,
+      waitMs: 5_000,
+      unsentBytesMax: UNSENT_BYTES_MAX,
+      subscriptionsMax: 25_000,
       timeoutMs: settings.number(`${PREFIX}.default-query-timeout`),
       inProgressMax: inProgressMax(settings.number(`${PREFIX}.query-cache-capacity`)),
       waitingMax: settings.number(`${PREFIX}.query-queue-capacity-per-client`),
@@ -76,7 +73,8 @@ function peerOptions(settings: Settings): PeerOptions {
     threshold: settings.number(`${PREFIX}.${kind}-flow-control.new-permits-threshold`)
   })
   return {
-    ...DEFAULT_PEER_OPTIONS,
+    waitingMax: 10_000,
+    unsentBytesMax: UNSENT_BYTES_MAX,
     commandPermits: permits('command'),
     queryPermits: permits('query'),
     loadDelayMs: settings.number(`${PREFIX}.cluster.metrics-distribute-delay`),

@@ -64,7 +64,7 @@ export class RequestLimits {
     const { headers, socket } = request
     const hasBody = 'transfer-encoding' in headers || Number(headers['content-length']) > 0
     if (!hasBody || socket.destroyed) return
-    const { meters } = this
+    const { clock, meters } = this
     const bodies = this.#bodies
     const caller = rights.isIdentified ? rights.identity.id : undefined
     let bytes = 0
@@ -82,11 +82,17 @@ export class RequestLimits {
       if (caller === undefined)
         reject(
           socket,
+          clock,
           '413 Content Too Large',
           `Without a login, the body is limited to ${ANONYMOUS_BODY_BYTES_MAX} bytes`
         )
       else
-        reject(socket, '429 Too Many Requests', 'Too many request bodies are being received; try again later')
+        reject(
+          socket,
+          clock,
+          '429 Too Many Requests',
+          'Too many request bodies are being received; try again later'
+        )
     }
     const release = () => {
       socket.off('close', release)
@@ -104,11 +110,11 @@ export class RequestLimits {
  * Responds, and discards the rest of the request without parsing it. Closing the connection immediately could make a client that is
  * still sending lose the response (RFC 9112 §9.6).
  */
-function reject(socket: Socket, status: string, text: string): void {
+function reject(socket: Socket, clock: Clock, status: string, text: string): void {
   socket.removeAllListeners('data').on('data', () => {})
   socket.write(
     `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: ${text.length}\r\n\r\n${text}`
   )
-  const timer = setTimeout(() => socket.destroy(), LINGER_MS)
-  socket.once('close', () => clearTimeout(timer))
+  const timer = clock.after(LINGER_MS, () => socket.destroy())
+  socket.once('close', () => timer.cancel())
 }

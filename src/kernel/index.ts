@@ -62,7 +62,7 @@ export {
   type ServiceRegistry,
   type Services
 } from './plugin.js'
-export { readProduct } from './product.js'
+export { readBundledFile, readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
 export { Settings } from './settings.js'
 export { token } from './token.js'

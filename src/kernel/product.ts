@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import { existsSync, readFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -21,6 +22,13 @@ let product: Product | undefined
 export function readProduct(): Product {
   product ??= findProduct(dirname(fileURLToPath(import.meta.url)))
   return product
+}
+
+/** Reads a browser asset that the build has put under `dist/bundle`, such as `dashboard/main.js`. */
+export function readBundledFile(path: string): Promise<Buffer> {
+  return readFile(join(readProduct().directory, 'dist/bundle', path)).catch(cause => {
+    throw new Error(`Cannot read the bundled file ${path}. In a checkout, run "npm run bundle"`, { cause })
+  })
 }
 
 function findProduct(start: string): Product {

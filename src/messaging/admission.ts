@@ -1,15 +1,10 @@
 import { type MetaDataText, ServerError } from '../wire/index.js'
+import type { ServedContexts } from './peers/served-contexts.js'
 
 /** The work that a stopping node must still complete. */
 export interface InFlightWork {
   /** Returns true if a new message with this sender and metadata is needed to complete the work. */
-  deps(clientId: string, metaData: () => MetaDataText): boolean
-}
-
-/** Verifies that this node serves the clients of a context. */
-export interface ContextCheck {
-  /** Throws if this node does not serve clients of the context. */
-  check(context: string): void
+  needs(clientId: string, metaData: () => MetaDataText): boolean
 }
 
 /**
@@ -21,7 +16,7 @@ export class Admission {
   #isClosed = false
   #work: InFlightWork | undefined
 
-  constructor(private readonly contexts?: ContextCheck) {}
+  constructor(private readonly contexts?: Pick<ServedContexts, 'check'>) {}
 
   /** Whether the node is about to stop and is moving its clients to other nodes. */
   get isLeaving(): boolean {
@@ -74,7 +69,7 @@ export class Admission {
 
   /** Returns true if work that started before the shutdown needs this message. */
   isNeeded(clientId: string, metaData: () => MetaDataText): boolean {
-    return this.#work?.deps(clientId, metaData) === true
+    return this.#work?.needs(clientId, metaData) === true
   }
 }
 

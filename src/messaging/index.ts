@@ -16,7 +16,7 @@ export {
   type MessagingOptions,
   MessagingToken
 } from './messaging.js'
-export { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
+export type { PeerOptions } from './peers/peer-options.js'
 export type { ClientNode, MessagingPeers } from './peers/served-contexts.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instructions.js'
@@ -34,5 +34,5 @@ export { isSameProcessor } from './processor/processor-status.js'
 export type { ActiveQuery } from './query/active-query.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
 export { QueryRouter } from './query/query-router.js'
-export { DEFAULT_QUERY_OPTIONS, type QueryOptions } from './query/shared-query-state.js'
+export type { QueryOptions } from './query/shared-query-state.js'
 export type { SubscriptionCounts } from './subscription/subscription-stats.js'

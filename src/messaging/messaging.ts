@@ -8,7 +8,7 @@ import { contextRemoved, contextServedElsewhere } from './context-close-reason.j
 import type { RouterOptions } from './handlers/router-state.js'
 import { drainNode } from './node-drain.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
-import { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
+import type { PeerOptions } from './peers/peer-options.js'
 import type { MessagingPeers } from './peers/served-contexts.js'
 import { ServedContexts } from './peers/served-contexts.js'
 import { ClientBalancer } from './placement/client-balancer.js'
@@ -39,7 +39,7 @@ export interface MessagingOptions {
   readonly queries: QueryOptions
   readonly instructions: InstructionsOptions
   readonly heartbeat: HeartbeatOptions
-  readonly peers?: PeerOptions
+  readonly peers: PeerOptions
   /** Length of the sliding window for latency percentiles and maxima. */
   readonly metricsWindowMs: number
   /** Age at which an event processor report is discarded. */
@@ -108,19 +108,18 @@ export class Messaging {
         this.queries.closeClient(context, clientId, reason, error)
       }
     })
-    const peerOptions = options.peers ?? DEFAULT_PEER_OPTIONS
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
     const { commands, queries, platform } = this
     const components = { served, admission, clients, commands, queries, platform, clock }
     const { calls } = deps
     if (calls !== undefined)
-      this.peers = new PeerMessaging(peerOptions, { ...components, calls, processors, instructMs })
+      this.peers = new PeerMessaging(options.peers, { ...components, calls, processors, instructMs })
     this.processors = new EventProcessors(processors, platform, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, deps)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...components, node: node.name, loads: this.peers?.loads })
     this.#moves = new ClientMover(components)
-    this.balancer = new ClientBalancer(peerOptions.balancing, {
+    this.balancer = new ClientBalancer(options.peers.balancing, {
       ...components,
       moves: this.#moves,
       node: node.name,

@@ -1,19 +1,11 @@
 import type { Clock, Logger } from '../kernel/index.js'
-import type { Admission } from './admission.js'
-import type { ClientRegistry } from './clients/client-registry.js'
-import type { CommandRouter } from './command/command-router.js'
-import type { Platform } from './platform/platform.js'
-import type { QueryRouter } from './query/query-router.js'
+import type { Components } from './components.js'
 import { WorkInProgress } from './work-in-progress.js'
 
 /** The messaging components that take part in draining a node. */
-export interface DrainingNode {
+export interface DrainingNode
+  extends Pick<Components, 'admission' | 'clients' | 'commands' | 'queries' | 'platform'> {
   readonly served: { readonly hasPeers: boolean }
-  readonly admission: Admission
-  readonly clients: ClientRegistry
-  readonly commands: CommandRouter
-  readonly queries: QueryRouter
-  readonly platform: Platform
   readonly peers: { readonly links: { readonly isWithdrawalAcked: boolean; withdraw(): void } } | undefined
 }
 

@@ -33,7 +33,7 @@ export class WorkInProgress implements InFlightWork {
     return this.commands.inProgress === 0 && this.queries.inProgress === this.streams
   }
 
-  deps(clientId: string, metaData: () => MetaDataText): boolean {
+  needs(clientId: string, metaData: () => MetaDataText): boolean {
     if (this.#handling.has(clientId)) return true
     const origins = metaData()
     return ORIGIN_KEYS.some(key => this.#isInProgress(origins.get(key)))
@@ -69,7 +69,7 @@ export class WorkInProgress implements InFlightWork {
   #isInProgress(id: string | undefined): boolean {
     if (id === undefined) return false
     for (const { pending } of this.commands.contexts()) if (pending.has(id)) return true
-    for (const { active } of this.queries.contexts()) if (active.has(id)) return true
+    for (const { active } of this.queries.contexts()) if (active.get(id) !== undefined) return true
     return false
   }
 }

@@ -1,6 +1,7 @@
+import { messagingOptions } from '../../plugins/messaging/options.js'
+import { settingsFrom } from '../../src/kernel/config/configuration.js'
 import { type Logger, ManualClock, silentLogger } from '../../src/kernel/index.js'
 import {
-  DEFAULT_QUERY_OPTIONS,
   Messaging,
   type MessagingNode,
   type MessagingOptions,
@@ -53,6 +54,8 @@ export class FakeStream implements OutboundStream {
   }
 }
 
+const { queries, peers } = messagingOptions(settingsFrom({}))
+
 export const defaultOptions: MessagingOptions = {
   commands: {
     timeoutMs: 300_000,
@@ -62,7 +65,8 @@ export const defaultOptions: MessagingOptions = {
     inProgressPerContextMax: Number.POSITIVE_INFINITY,
     waitingMax: 10_000
   },
-  queries: DEFAULT_QUERY_OPTIONS,
+  queries: { ...queries, inProgressMax: 25_000, selector: 'round-robin' },
+  peers,
   instructions: { timeoutMs: 10_000, scanIntervalMs: 5000, awaitedMax: 1000 },
   heartbeat: {
     enabled: true,

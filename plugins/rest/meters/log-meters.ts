@@ -1,4 +1,4 @@
-import { LEVELS, type LoggerControl, type MetricsSource } from '../../../src/kernel/index.js'
+import { counter, LEVELS, type LoggerControl, type MetricsSource } from '../../../src/kernel/index.js'
 
 /** Reports the number of log records by level, for alerting. */
 export function logMeters(logging: Pick<LoggerControl, 'records' | 'droppedRecords'>): MetricsSource {
@@ -8,14 +8,10 @@ export function logMeters(logging: Pick<LoggerControl, 'records' | 'droppedRecor
         if (level === 'OFF' || level === 'FATAL') continue
         const value = logging.records().get(level) ?? 0
         const tags = { level: level.toLowerCase() }
-        yield { name: 'logback.events', kind: 'counter', description: 'Log records written', tags, value }
+        yield counter('logback.events', 'Log records written', value, tags)
       }
-      yield {
-        name: 'myelin.log.dropped',
-        kind: 'counter',
-        description: 'Log records dropped because standard output or the log file could not accept them',
-        value: logging.droppedRecords()
-      }
+      const help = 'Log records dropped because standard output or the log file could not accept them'
+      yield counter('myelin.log.dropped', help, logging.droppedRecords())
     }
   }
 }

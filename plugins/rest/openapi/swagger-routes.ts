@@ -1,7 +1,5 @@
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { Type } from '../../../src/api/index.js'
-import { readProduct } from '../../../src/kernel/index.js'
+import { readBundledFile } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { HTML_PAGE, redirect } from '../page-route.js'
 
@@ -39,13 +37,11 @@ const FILE_TYPES: ReadonlyMap<string, string> = new Map([
   ['swagger-ui-bundle.js.LICENSE.txt', 'text/plain; charset=utf-8']
 ])
 
-/** Where `scripts/packaging/swagger-ui.mjs` copies the files to. */
-const DIRECTORY = 'dist/bundle/swagger-ui'
 const COMMON = { method: 'GET', operation: 'AUTHENTICATED', group: 'Documentation' } as const
 
 /** Returns the routes of Swagger UI. Each file is read when it is first requested, and then cached. */
 export function swaggerRoutes(): HttpRoute[] {
-  const files = new Map<string, Promise<Buffer>>([['start.js', Promise.resolve(Buffer.from(START))]])
+  const files = new Map<string, Buffer>([['start.js', Buffer.from(START)]])
   return [
     defineRoute({
       ...COMMON,
@@ -75,13 +71,8 @@ export function swaggerRoutes(): HttpRoute[] {
       async handle({ params: { file } }) {
         const type = FILE_TYPES.get(file)
         if (type === undefined) throw new BadRequest('No such file', 404)
-        if (!files.has(file)) files.set(file, readFile(join(readProduct().directory, DIRECTORY, file)))
-        const body = await files.get(file)!.catch(cause => {
-          files.delete(file)
-          throw new Error(`Cannot read the Swagger UI file ${file}. In a checkout, run "npm run bundle"`, {
-            cause
-          })
-        })
+        const body = files.get(file) ?? (await readBundledFile(`swagger-ui/${file}`))
+        files.set(file, body)
         return { type, headers: { 'Cache-Control': 'max-age=3600' }, body }
       }
     })

@@ -1,5 +1,4 @@
-import type { ClientRegistry } from '../clients/client-registry.js'
-import type { CommandRouter } from '../command/command-router.js'
+import type { Components } from '../components.js'
 import type { TimerTable } from '../flow/timer-table.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRouter } from '../query/query-router.js'
@@ -51,11 +50,7 @@ export interface ActivityRows {
 
 export type ActivityList = keyof ActivityRows
 
-export interface ActivitySources {
-  readonly clients: ClientRegistry
-  readonly commands: CommandRouter
-  readonly queries: QueryRouter
-}
+export type ActivitySources = Pick<Components, 'clients' | 'commands' | 'queries'>
 
 /** The functions that produce this node's rows for each list. */
 export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources) => ActivityRows[List][] } = {

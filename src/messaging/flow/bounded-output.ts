@@ -1,13 +1,13 @@
 import type { OutboundStream } from './outbound-stream.js'
 
 /** Tracks the unsent bytes of a stream against a limit, because the transport itself buffers without bound. */
-export class BoundedOutput {
+export class BoundedOutput<Out extends Pick<OutboundStream, 'write' | 'unsentBytes'> = OutboundStream> {
   #hasBackpressure = false
   /** Bytes written since backpressure started. A fallback for transports that do not report their unsent bytes. */
   #unsentBytes = 0
 
   constructor(
-    private readonly out: OutboundStream,
+    readonly out: Out,
     private readonly unsentBytesMax: number
   ) {}
 
@@ -41,13 +41,5 @@ export class BoundedOutput {
   drained(): void {
     this.#hasBackpressure = false
     this.#unsentBytes = 0
-  }
-
-  end(): void {
-    this.out.end()
-  }
-
-  fail(error: unknown): void {
-    this.out.fail(error)
   }
 }

@@ -93,10 +93,7 @@ export class AwaitedHandlers<T> {
   /** Passes all waiting items to `retry` as late, and accepts no new ones. */
   close(): void {
     this.#isClosed = true
-    for (const [item, { timer }] of [...this.#waiting]) {
-      timer.cancel()
-      if (this.#waiting.delete(item)) this.retry(item, true)
-    }
+    this.#release(() => true, true)
   }
 
   #isExpected(name: string): boolean {
@@ -104,10 +101,10 @@ export class AwaitedHandlers<T> {
     return untilMs !== undefined && this.clock.monotonicMs() < untilMs
   }
 
-  #release(matches: (waiting: Waiting<T>) => boolean): void {
+  #release(matches: (waiting: Waiting<T>) => boolean, isLate = false): void {
     const released = [...this.#waiting.values()].filter(matches)
     for (const { item } of released) this.remove(item)
-    for (const { item } of released) this.retry(item, false)
+    for (const { item } of released) this.retry(item, isLate)
   }
 
   #removeExpired(): void {

@@ -1,9 +1,7 @@
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
-import type { Admission } from '../admission.js'
-import type { ClientListener, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
-import type { CommandRouter } from '../command/command-router.js'
+import type { ClientListener, ConnectedClient } from '../clients/client-registry.js'
+import type { Components } from '../components.js'
 import { PermitGranter } from '../flow/permit-granter.js'
-import type { QueryRouter } from '../query/query-router.js'
 import {
   decodeRecord,
   type ExpectedJson,
@@ -17,12 +15,8 @@ import { OfferedStreams } from './offered-streams.js'
 import type { PeerOptions } from './peer-options.js'
 import { RecordOutput } from './record-output.js'
 
-export interface InboundLinkDeps {
+export interface InboundLinkDeps extends Pick<Components, 'commands' | 'queries' | 'clients' | 'admission'> {
   readonly options: PeerOptions
-  readonly commands: CommandRouter
-  readonly queries: QueryRouter
-  readonly clients: ClientRegistry
-  readonly admission: Admission
   closed(offered: InboundLink): void
 }
 

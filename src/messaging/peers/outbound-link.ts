@@ -1,7 +1,6 @@
 import { reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
-import type { CommandRouter } from '../command/command-router.js'
-import type { QueryRouter } from '../query/query-router.js'
+import type { Components } from '../components.js'
 import {
   decodeRecord,
   type ExpectedJson,
@@ -19,11 +18,9 @@ import { RemoteQueryHandlers } from './remote-query-handlers.js'
 /** The path of the rpc that opens a link. All commands and queries between nodes travel over it. */
 export const HANDLER_LINK_PATH = '/myelin.Handlers/Use'
 
-export interface OutboundLinkDeps {
+export interface OutboundLinkDeps extends Pick<Components, 'commands' | 'queries'> {
   readonly options: PeerOptions
   readonly calls: NodeCalls
-  readonly commands: CommandRouter
-  readonly queries: QueryRouter
   /** Called when the other node announces that it is about to stop. */
   nodeLeaving(node: string): void
   /** Called when the other node has reported all its handlers. */
@@ -46,14 +43,8 @@ export class OutboundLink implements NodeCallListener {
     private readonly deps: OutboundLinkDeps
   ) {
     const { options, calls, commands, queries } = deps
-    const call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
-    this.#call = call
-    const out = {
-      write: (message: Buffer) => call.write(message),
-      end: () => call.end(),
-      fail: () => call.cancel()
-    }
-    this.#output = new RecordOutput(out, options.unsentBytesMax)
+    this.#call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
+    this.#output = new RecordOutput(this.#call, options.unsentBytesMax)
     const link = {
       node,
       output: this.#output,

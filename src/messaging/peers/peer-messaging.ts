@@ -1,28 +1,15 @@
-import type { Clock } from '../../kernel/index.js'
 import { type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
-import type { Admission } from '../admission.js'
-import type { ClientRegistry } from '../clients/client-registry.js'
-import type { CommandRouter } from '../command/command-router.js'
+import type { Components } from '../components.js'
 import { countClients, LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
-import type { Platform } from '../platform/platform.js'
 import type { ProcessorReports } from '../processor/processor-reports.js'
-import type { QueryRouter } from '../query/query-router.js'
 import { HandlerLinks } from './handler-links.js'
 import { HANDLER_LINK_PATH } from './outbound-link.js'
 import type { PeerOptions } from './peer-options.js'
 import { RemoteClients } from './remote-clients.js'
-import type { ServedContexts } from './served-contexts.js'
 
-export interface PeerMessagingDeps {
-  readonly clock: Clock
+export interface PeerMessagingDeps extends Components {
   readonly calls: NodeCalls
-  readonly served: ServedContexts
-  readonly admission: Admission
-  readonly clients: ClientRegistry
-  readonly commands: CommandRouter
-  readonly queries: QueryRouter
-  readonly platform: Platform
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
   readonly instructMs: number

@@ -10,26 +10,15 @@ const EMPTY = Buffer.alloc(0)
 const RESPONSES_FACTOR = 1.5
 
 /** Writes records to a link, and tracks its unsent bytes. */
-export class RecordOutput {
-  readonly #output: BoundedOutput
-
-  constructor(out: OutboundStream, unsentBytesMax: number) {
-    this.#output = new BoundedOutput(out, unsentBytesMax)
-  }
-
-  /** Whether too many bytes are unsent to accept more subscription query messages. */
-  get isFull(): boolean {
-    return this.#output.isFull
-  }
-
-  /** Whether too many bytes are unsent to accept more query responses. This limit is higher than that of `isFull`. */
+export class RecordOutput extends BoundedOutput<Pick<OutboundStream, 'write'>> {
+  /** Whether too many bytes are unsent to accept more query responses. `isFull` is the lower limit for subscription query messages. */
   get isFullOfResponses(): boolean {
-    return this.#output.exceeds(RESPONSES_FACTOR)
+    return this.exceeds(RESPONSES_FACTOR)
   }
 
   /** Sends a record. Returns false to signal backpressure; the record is accepted either way. */
   send(kind: RecordKind, handler = 0, body: Buffer = EMPTY): boolean {
-    return this.#output.write(encodeRecord(kind, handler, body))
+    return this.write(encodeRecord(kind, handler, body))
   }
 
   sendText(kind: RecordKind, handler: number, text: string): void {
@@ -38,9 +27,5 @@ export class RecordOutput {
 
   sendJson<T>(kind: RecordKind, handler: number, value: T): void {
     this.sendText(kind, handler, JSON.stringify(value))
-  }
-
-  drained(): void {
-    this.#output.drained()
   }
 }

@@ -1,13 +1,11 @@
 import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
-import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
+import type { Components } from '../components.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instructions.js'
-import type { Platform } from '../platform/platform.js'
 import type { RemoteProcessors } from '../processor/event-processors.js'
 import type { ProcessorReports, ReportedProcessor } from '../processor/processor-reports.js'
-import type { ServedContexts } from './served-contexts.js'
 
 const BROADCAST = { timeoutMs: 500 }
 const ClientsRpc = {
@@ -35,10 +33,8 @@ interface ReconnectRequest {
   readonly context?: string | undefined
 }
 
-export interface RemoteClientsDeps {
+export interface RemoteClientsDeps extends Pick<Components, 'served' | 'platform'> {
   readonly rpc: RpcClient
-  readonly served: ServedContexts
-  readonly platform: Platform
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
   readonly instructMs: number
@@ -63,10 +59,9 @@ export class RemoteClients implements RemoteProcessors {
 
   instruct(
     node: string,
-    clients: readonly ConnectedClient[],
+    streams: readonly string[],
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
-    const streams = clients.map(({ streamId }) => streamId)
     return this.deps.rpc.call(node, ClientsRpc.instruct, { streams, request }, this.deps.instructMs)
   }
 
@@ -89,12 +84,7 @@ export class RemoteClients implements RemoteProcessors {
       rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>
         platform.requestReconnect(clientId, reason, context)
       ),
-      rpcHandler(ClientsRpc.instruct, ({ streams, request }) => {
-        const clients = platform.clientsOf(streams)
-        if (clients.length === streams.length) return platform.instruct(clients, request)
-        const message = `A client disconnected before it received the instruction ${request.$case}. Retry when the client has reconnected.`
-        throw new ServerError('AXONIQ-6001', message)
-      })
+      rpcHandler(ClientsRpc.instruct, ({ streams, request }) => platform.instruct(streams, request))
     ]
   }
 }

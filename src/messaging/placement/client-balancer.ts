@@ -1,6 +1,6 @@
-import { type Clock, groupBy, type Timer } from '../../kernel/index.js'
-import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
-import type { ServedContexts } from '../peers/served-contexts.js'
+import { groupBy, type Timer } from '../../kernel/index.js'
+import type { ConnectedClient } from '../clients/client-registry.js'
+import type { Components } from '../components.js'
 import { chooseNode, countMatchingTags } from './choose-node.js'
 import type { ClientMover } from './client-mover.js'
 import type { ClientPlacement, NodeWithLoad } from './client-placement.js'
@@ -15,12 +15,9 @@ export interface BalancingOptions {
   readonly rateMs: number
 }
 
-export interface ClientBalancerDeps {
-  readonly clock: Clock
+export interface ClientBalancerDeps extends Pick<Components, 'clock' | 'clients' | 'served'> {
   /** The name of this node. */
   readonly node: string
-  readonly clients: ClientRegistry
-  readonly served: ServedContexts
   readonly placement: ClientPlacement
   readonly moves: ClientMover
 }

@@ -1,8 +1,5 @@
-import type { Clock, Timer } from '../../kernel/index.js'
-import type { ClientRegistry } from '../clients/client-registry.js'
-import type { CommandRouter } from '../command/command-router.js'
-import type { Platform } from '../platform/platform.js'
-import type { QueryRouter } from '../query/query-router.js'
+import type { Timer } from '../../kernel/index.js'
+import type { Components } from '../components.js'
 
 /** How long a client may take to finish its current work. After that, it is asked to reconnect regardless. */
 const FINISH_TIMEOUT_MS = 1_000
@@ -10,13 +7,7 @@ const POLL_INTERVAL_MS = 20
 /** If a client is still connected this long after the reconnect request, delivery to it resumes. */
 const RESUME_AFTER_MS = 10_000
 
-export interface ClientMoverDeps {
-  readonly clock: Clock
-  readonly clients: ClientRegistry
-  readonly commands: CommandRouter
-  readonly queries: QueryRouter
-  readonly platform: Platform
-}
+export type ClientMoverDeps = Pick<Components, 'clock' | 'clients' | 'commands' | 'queries' | 'platform'>
 
 /** One handler stream of a client that is about to move. */
 interface MovingHandler {

@@ -1,16 +1,14 @@
 import { ServerError } from '../../wire/index.js'
-import { type Admission, nodeStoppingError } from '../admission.js'
-import type { ClientDescription, ClientRegistry } from '../clients/client-registry.js'
-import type { ClientNode, ServedContexts } from '../peers/served-contexts.js'
+import { nodeStoppingError } from '../admission.js'
+import type { ClientDescription } from '../clients/client-registry.js'
+import type { Components } from '../components.js'
+import type { ClientNode } from '../peers/served-contexts.js'
 import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 
-export interface ClientPlacementDeps {
+export interface ClientPlacementDeps extends Pick<Components, 'served' | 'clients' | 'admission'> {
   /** The name of this node. */
   readonly node: string
-  readonly served: ServedContexts
-  readonly clients: ClientRegistry
-  readonly admission: Admission
   /** The client counts of the other nodes, or undefined if this node has no peer transport. */
   readonly loads: NodeLoads | undefined
 }

@@ -1,7 +1,7 @@
-import type { Clock, Timer } from '../../kernel/index.js'
+import type { Timer } from '../../kernel/index.js'
 import { defineRpc, type RpcClient } from '../../peers/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import type { ServedContexts } from '../peers/served-contexts.js'
+import type { Components } from '../components.js'
 
 /** The number of clients that one component has on a node, in one context. */
 export interface ClientCount {
@@ -29,10 +29,8 @@ interface Expected {
   readonly untilMs: number
 }
 
-export interface NodeLoadsDeps {
-  readonly clock: Clock
+export interface NodeLoadsDeps extends Pick<Components, 'clock' | 'served'> {
   readonly rpc: RpcClient
-  readonly served: ServedContexts
 }
 
 /** Tracks the client counts of the other nodes by polling them periodically. */

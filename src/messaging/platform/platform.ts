@@ -52,19 +52,12 @@ export class Platform {
     return session
   }
 
-  /** Returns the registered clients for the given stream ids, omitting streams that have closed. */
-  clientsOf(streamIds: readonly string[]): ConnectedClient[] {
-    return [...this.#sessions].flatMap(({ client }) =>
-      client !== undefined && streamIds.includes(client.streamId) ? [client] : []
-    )
-  }
-
-  /** Sends an instruction to the clients and waits for all of them to respond. Rejects with AXONIQ-6001 if one has disconnected. */
-  instruct(clients: readonly ConnectedClient[], request: InstructionRequest): Promise<InstructionOutcome> {
+  /** Sends an instruction on each stream and waits for all responses. Rejects with AXONIQ-6001 if one of the streams has closed. */
+  instruct(streamIds: readonly string[], request: InstructionRequest): Promise<InstructionOutcome> {
     const targets = [...this.#sessions].filter(
-      ({ client }) => client !== undefined && clients.includes(client)
+      ({ client }) => client !== undefined && streamIds.includes(client.streamId)
     )
-    if (targets.length < clients.length) {
+    if (targets.length < streamIds.length) {
       const message = `A client disconnected before it received the instruction ${request.$case}. Retry when the client has reconnected.`
       return Promise.reject(new ServerError('AXONIQ-6001', message))
     }

@@ -19,7 +19,7 @@ export interface RemoteProcessors {
   reports(): Promise<{ reports: readonly ReportedProcessor[]; silent: readonly string[] }>
   instruct(
     node: string,
-    clients: readonly ConnectedClient[],
+    streamIds: readonly string[],
     request: InstructionRequest
   ): Promise<InstructionOutcome>
 }
@@ -152,11 +152,12 @@ export class EventProcessors {
     clients: readonly ConnectedClient[],
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
-    const results = [...groupBy(clients, ({ node }) => node)].map(([node, onNode]) =>
-      node === undefined
-        ? this.platform.instruct(onNode, request)
-        : this.others!.instruct(node, onNode, request)
-    )
+    const results = [...groupBy(clients, ({ node }) => node)].map(([node, onNode]) => {
+      const streamIds = onNode.map(({ streamId }) => streamId)
+      return node === undefined
+        ? this.platform.instruct(streamIds, request)
+        : this.others!.instruct(node, streamIds, request)
+    })
     const outcomes = await Promise.allSettled(results)
     const failure = outcomes.find(outcome => outcome.status === 'rejected')
     if (failure !== undefined) throw failure.reason

@@ -64,10 +64,6 @@ export class ActiveQueries implements QueryOwner {
     return this.#queries.get(messageId)
   }
 
-  has(messageId: string): boolean {
-    return this.#queries.has(messageId)
-  }
-
   values(): Iterable<RunningQuery> {
     return this.#queries.values()
   }

@@ -96,7 +96,7 @@ export class ActiveQuery extends RunningQuery {
   }
 
   terminate(error: unknown): void {
-    if (this.#conclude()) this.#output.fail(error)
+    if (this.#conclude()) this.#output.out.fail(error)
   }
 
   /** Resumes granting permits after the caller's transport has drained. */
@@ -214,7 +214,7 @@ export class ActiveQuery extends RunningQuery {
   }
 
   #end(): void {
-    if (this.#conclude()) this.#output.end()
+    if (this.#conclude()) this.#output.out.end()
   }
 
   /** Ends the query and cancels its remaining targets. Returns false if it had already ended. */

@@ -44,14 +44,6 @@ export class QueryContext
     this.active.respond(handler, response)
   }
 
-  completed(handler: QueryHandler, requestId: string): void {
-    this.active.complete(handler, requestId)
-  }
-
-  subscriptionResponded(handler: QueryHandler, response: Buffer): void {
-    this.subscriptions.respond(handler, response)
-  }
-
   expire(): void {
     this.active.expire()
   }

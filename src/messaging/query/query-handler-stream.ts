@@ -8,8 +8,8 @@ import type { QueryOptions } from './shared-query-state.js'
 
 /** The query state of one context, as seen by its local handlers. */
 export interface QueryStreamOwner extends StreamOwner<QueryHandlerStream> {
-  completed(handler: QueryHandler, requestId: string): void
-  subscriptionResponded(handler: QueryHandler, response: Buffer): void
+  readonly active: { complete(handler: QueryHandler, requestId: string): void }
+  readonly subscriptions: { respond(handler: QueryHandler, response: Buffer): void }
 }
 
 /** The open stream of a query handler that is connected to this node. */
@@ -35,12 +35,12 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
 
   /** Records that the handler has sent all its responses to a query. */
   complete(requestId: string): void {
-    if (!this.isClosed) this.owner.completed(this, requestId)
+    if (!this.isClosed) this.owner.active.complete(this, requestId)
   }
 
   /** Processes a `SubscriptionQueryResponse` from the client. */
   respondSubscription(response: Buffer): void {
-    if (!this.isClosed) this.owner.subscriptionResponded(this, response)
+    if (!this.isClosed) this.owner.subscriptions.respond(this, response)
   }
 
   /** Sends a message about a subscription query, or terminates the stream with AXONIQ-1900 if `unsentBytesMax` is reached. */

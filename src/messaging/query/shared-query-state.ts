@@ -1,4 +1,3 @@
-import { defaultNumber } from '../../kernel/index.js'
 import { ByteBudget } from '../flow/byte-budget.js'
 import type { RouterOptions } from '../handlers/router-state.js'
 import { RouterState } from '../handlers/router-state.js'
@@ -14,20 +13,6 @@ export interface QueryOptions extends RouterOptions {
   readonly selector: 'round-robin' | 'metrics'
   /** Number of queries that every instance must have completed before the `metrics` selector considers their latency. */
   readonly selectorRequestsMin: number
-}
-
-export const DEFAULT_QUERY_OPTIONS: QueryOptions = {
-  inProgressMax: 25_000,
-  inProgressPerContextMax: Number.POSITIVE_INFINITY,
-  heldBytesMax: defaultNumber('myelin.messaging.held-bytes-max'),
-  waitingMax: defaultNumber('axoniq.axonserver.query-queue-capacity-per-client'),
-  timeoutMs: defaultNumber('axoniq.axonserver.default-query-timeout'),
-  scanIntervalMs: defaultNumber('axoniq.axonserver.cache-close-rate'),
-  waitMs: 5_000,
-  unsentBytesMax: 32 * 1024 * 1024,
-  subscriptionsMax: 25_000,
-  selector: 'round-robin',
-  selectorRequestsMin: defaultNumber('axoniq.axonserver.metrics-query-handler-selector.min-requests')
 }
 
 /** The state that all contexts of the query router share. Subscription queries are counted separately from other queries. */

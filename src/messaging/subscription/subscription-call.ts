@@ -57,7 +57,7 @@ export class SubscriptionCall implements Subscriber {
   }
 
   onHalfClose(): void {
-    if (this.#finish()) this.output.end()
+    if (this.#finish()) this.output.out.end()
   }
 
   onCancel(): void {
@@ -100,7 +100,7 @@ export class SubscriptionCall implements Subscriber {
   }
 
   terminate(error: unknown): void {
-    if (this.#finish()) this.output.fail(error)
+    if (this.#finish()) this.output.out.fail(error)
   }
 
   #receive(request: Buffer): void {

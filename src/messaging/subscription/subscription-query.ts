@@ -29,7 +29,6 @@ export interface SubscriptionDescription {
 export class SubscriptionQuery {
   readonly id: string
   readonly query: string
-  readonly componentName: string
   readonly subscriptionQuery: Buffer
   readonly subscriber: Subscriber
   /** The open handlers to which this subscription query has been announced. */
@@ -47,7 +46,6 @@ export class SubscriptionQuery {
   ) {
     this.id = description.id
     this.query = description.query
-    this.componentName = description.componentName
     this.subscriptionQuery = description.subscriptionQuery
     this.subscriber = description.subscriber
     for (const counted of counts) {

@@ -1,12 +1,11 @@
 import t from 'tap'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler as commandHandler } from '../command-fixtures.js'
-import { CommandResponses, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, defaultOptions } from '../fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
 t.test('a subscription query survives on a busy link that keeps making progress', async t => {
-  const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
+  const peers = { ...defaultOptions.peers, unsentBytesMax: 1000 }
   const cluster = new TestCluster(['a', 'b'], { peers })
   const handler = new Handler(cluster.get('a').queries)
   cluster.network.settle()
@@ -26,7 +25,7 @@ t.test('a subscription query survives on a busy link that keeps making progress'
 })
 
 t.test('a query whose responses congest a link fails, and other messages are unaffected', async t => {
-  const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
+  const peers = { ...defaultOptions.peers, unsentBytesMax: 1000 }
   const cluster = new TestCluster(['a', 'b'], { peers })
   const asked = new Handler(cluster.get('a').queries)
   const { stream } = commandHandler(cluster.get('a').commands)
@@ -51,7 +50,7 @@ t.test(
   'subscription query messages for a departed handler do not earn the other node extra permits',
   async t => {
     const queryPermits = { initial: 10, renewal: 5, threshold: 5 }
-    const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, queryPermits } })
+    const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultOptions.peers, queryPermits } })
     const { queries, peers } = cluster.get('b')
     new Handler(cluster.get('a').queries, { clientId: 'stays' })
     const leaver = new Handler(cluster.get('a').queries, { clientId: 'leaves', query: 'other' })
@@ -73,7 +72,7 @@ t.test(
 t.test('a query is also cancelled on the other node if the queue to that node is full', async t => {
   const queryPermits = { initial: 2, renewal: 2, threshold: 0 }
   const cluster = new TestCluster(['a', 'b'], {
-    peers: { ...DEFAULT_PEER_OPTIONS, queryPermits, waitingMax: 1 }
+    peers: { ...defaultOptions.peers, queryPermits, waitingMax: 1 }
   })
   const { queries } = cluster.get('b')
   const handler = new Handler(cluster.get('a').queries)

@@ -1,8 +1,7 @@
 import t from 'tap'
 import { peerMetrics } from '../../../plugins/messaging/peer-metrics.js'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
-import { CommandResponses, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, defaultOptions } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { TestCluster } from './cluster.js'
 
@@ -122,7 +121,7 @@ t.test('callers on another node get the same error codes as callers on the same 
 })
 
 t.test('commands for a slow node are queued up to a limit and do not delay other handlers', async t => {
-  const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, waitingMax: 2 } })
+  const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultOptions.peers, waitingMax: 2 } })
   const { out } = handler(cluster.get('a').commands)
   const near = handler(cluster.get('b').commands, { clientId: 'near', names: ['other'] })
   cluster.network.settle()

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
+import { defaultOptions } from '../fixtures.js'
 import { Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 import {
@@ -55,7 +55,7 @@ const narrow = { commandPermits: permits, queryPermits: permits }
 /** Runs the script, delivers all messages, and returns a description of the first violation, if any. */
 function play(side: MessageKindFixture, script: readonly Action[], isNarrow: boolean): string | undefined {
   const cluster = new TestCluster(names, {
-    peers: { ...DEFAULT_PEER_OPTIONS, ...(isNarrow ? narrow : {}), loadIntervalMs: 1_000_000 }
+    peers: { ...defaultOptions.peers, ...(isNarrow ? narrow : {}), loadIntervalMs: 1_000_000 }
   })
   if (isNarrow) cluster.network.windowMax = 2
   const workers: Worker[] = []

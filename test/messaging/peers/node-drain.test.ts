@@ -1,7 +1,6 @@
 import t from 'tap'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
-import { CommandResponses, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, defaultOptions } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
@@ -126,7 +125,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
 
 t.test('a stopped node immediately fails all commands that are queued for another node', async t => {
   const permits = { initial: 1, renewal: 1, threshold: 0 }
-  const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, commandPermits: permits } })
+  const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultOptions.peers, commandPermits: permits } })
   handler(cluster.get('a').commands)
   cluster.network.settle()
   const responses = new CommandResponses()

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { defaultOptions } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
@@ -217,7 +216,7 @@ t.test('a subscription query', async t => {
   })
 
   t.test('fails in isolation when its subscriber or the link cannot keep up with its updates', async t => {
-    const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
+    const peers = { ...defaultOptions.peers, unsentBytesMax: 1000 }
     const cluster = new TestCluster(['a', 'b'], { peers })
     const handler = new Handler(cluster.get('a').queries)
     cluster.network.settle()

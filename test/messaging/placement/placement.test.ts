@@ -1,6 +1,6 @@
 import t from 'tap'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { chooseNode } from '../../../src/messaging/placement/choose-node.js'
+import { defaultOptions } from '../fixtures.js'
 import { TestCluster } from '../peers/cluster.js'
 import { connect } from '../platform-fixtures.js'
 
@@ -131,8 +131,8 @@ t.test('clients are rebalanced a few at a time, and no client moves twice', asyn
 })
 
 t.test('no client is moved when balancing is disabled', async t => {
-  const balancing = { ...DEFAULT_PEER_OPTIONS.balancing, enabled: false }
-  const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, balancing } })
+  const balancing = { ...defaultOptions.peers.balancing, enabled: false }
+  const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultOptions.peers, balancing } })
   const clients = [1, 2, 3, 4].map(n => connect(cluster.get('a'), { clientId: `${n}` }))
   await passMs(cluster, 60_000)
   t.same(

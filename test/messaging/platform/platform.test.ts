@@ -76,7 +76,7 @@ t.test('a platform stream', async t => {
     const client = session.client!
     session.close('connection lost')
     const request = { $case: 'pauseEventProcessor' as const, value: { processorName: 'p' } }
-    await t.rejects(messaging.platform.instruct([client], request), { code: 'AXONIQ-6001' })
+    await t.rejects(messaging.platform.instruct([client.streamId], request), { code: 'AXONIQ-6001' })
   })
 
   t.test("when it ends, the client's handlers stay registered", async t => {

@@ -2,7 +2,6 @@ import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   Admission,
   ClientRegistry,
-  DEFAULT_QUERY_OPTIONS,
   type HandlerRegistration,
   type OutboundStream,
   type QueryHandlerStream,
@@ -18,6 +17,7 @@ import {
   SubscriptionQueryResponse
 } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { defaultOptions } from '../fixtures.js'
 
 /** The client side of a stream. Records all messages that it receives. */
 export class FakeStream implements OutboundStream {
@@ -53,7 +53,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}) {
   }
   const handlers = { handlerAdded: record('+'), handlerRemoved: record('-') }
   const queries = new QueryRouter(
-    { ...DEFAULT_QUERY_OPTIONS, ...changes },
+    { ...defaultOptions.queries, ...changes },
     { clock, log: silentLogger, randomId, clients, handlers, admission: new Admission() }
   )
   return { queries, clock, clients, topology }

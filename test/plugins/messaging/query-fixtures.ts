@@ -12,13 +12,7 @@ import type { Test } from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { queryService } from '../../../plugins/messaging/query-service.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
-import {
-  Admission,
-  ClientRegistry,
-  DEFAULT_QUERY_OPTIONS,
-  type QueryOptions,
-  QueryRouter
-} from '../../../src/messaging/index.js'
+import { Admission, ClientRegistry, type QueryOptions, QueryRouter } from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
   QueryProviderOutbound,
@@ -26,6 +20,7 @@ import {
   SubscriptionQueryResponse
 } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { defaultOptions } from '../../messaging/fixtures.js'
 import {
   queryRequest,
   queryResponse,
@@ -56,7 +51,7 @@ export class QueryTestServer {
     let ids = 0
     const randomId = () => `id-${++ids}`
     this.queries = new QueryRouter(
-      { ...DEFAULT_QUERY_OPTIONS, ...options },
+      { ...defaultOptions.queries, ...options },
       {
         clock: systemClock,
         log: silentLogger,

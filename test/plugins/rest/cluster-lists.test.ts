@@ -1,11 +1,10 @@
 import t, { type Test } from 'tap'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
 import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.js'
-import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { defineRpc, rpcHandler } from '../../../src/peers/index.js'
 import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
-import { command, commandResponse } from '../../messaging/fixtures.js'
+import { command, commandResponse, defaultOptions } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { connectProcessor } from '../../messaging/processor-fixtures.js'
 import { inject, serve } from './fixtures.js'
@@ -74,7 +73,7 @@ t.test('the clients of a 0.2.0 node are listed from the data that it does report
   handler(cluster.get('b').commands, { clientId: 'handles' })
   connectProcessor(cluster.get('b'), 'processes')
   connect('b', 'only sends')
-  cluster.clock.advance(DEFAULT_PEER_OPTIONS.loadDelayMs)
+  cluster.clock.advance(defaultOptions.peers.loadDelayMs)
   cluster.network.settle()
   cluster.network.serve('c', [])
   t.match(await get('a', '/v1/components/clients'), {

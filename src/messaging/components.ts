@@ -1,0 +1,18 @@
+import type { Clock } from '../kernel/index.js'
+import type { Admission } from './admission.js'
+import type { ClientRegistry } from './clients/client-registry.js'
+import type { CommandRouter } from './command/command-router.js'
+import type { ServedContexts } from './peers/served-contexts.js'
+import type { Platform } from './platform/platform.js'
+import type { QueryRouter } from './query/query-router.js'
+
+/** The components that every node has. The code that builds on them picks the ones that it needs. */
+export interface Components {
+  readonly clock: Clock
+  readonly served: ServedContexts
+  readonly admission: Admission
+  readonly clients: ClientRegistry
+  readonly commands: CommandRouter
+  readonly queries: QueryRouter
+  readonly platform: Platform
+}
