@@ -20,7 +20,13 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   /** Forwards a request from the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
   forward(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''
-    if (request?.$case === 'subscribe' && !this.#track(id, handler)) return
+    if (!this.#announced.has(id) && this.subscriptions.isInUse(id)) {
+      // No request may reach the handler, which would apply it to the subscription query that owns the id.
+      const reason = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
+      if (request?.$case === 'subscribe') this.#reportEnded(id, 'AXONIQ-5007', reason)
+      return
+    }
+    if (request?.$case === 'subscribe') this.#track(id, handler)
     handler.write(message)
     if (request?.$case === 'unsubscribe') this.#untrack(id, handler)
   }
@@ -47,16 +53,9 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
     for (const id of [...this.#announced.keys()]) this.#end(id)
   }
 
-  #track(id: string, handler: QueryHandler): boolean {
-    const announced = this.#announced.get(id)
-    if (announced === undefined && !this.subscriptions.addRemoteCaller(id, this)) {
-      const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
-      this.#reportEnded(id, 'AXONIQ-5007', message)
-      return false
-    }
-    if (announced === undefined) this.#announced.set(id, new Set([handler]))
-    else announced.add(handler)
-    return true
+  #track(id: string, handler: QueryHandler): void {
+    this.subscriptions.addRemoteCaller(id, this)
+    this.#announced.set(id, (this.#announced.get(id) ?? new Set<QueryHandler>()).add(handler))
   }
 
   #reportEnded(id: string, code: ErrorCode, message: string): void {

@@ -138,11 +138,14 @@ export class Subscriptions implements SubscriptionHost {
     else remoteCaller.responded(handler, subscriptionIdentifier, response)
   }
 
-  /** Registers a subscription query from another node. Returns false if the id is already in use. */
-  addRemoteCaller(id: string, remoteCaller: RemoteSubscriptionCaller): boolean {
-    if (this.#subscriptions.has(id) || this.#remoteCallers.has(id)) return false
+  /** Returns whether a subscriber on this node or another one has a subscription query with this id. */
+  isInUse(id: string): boolean {
+    return this.#subscriptions.has(id) || this.#remoteCallers.has(id)
+  }
+
+  /** Registers a subscription query from another node. Its id must not be in use by any other subscriber. */
+  addRemoteCaller(id: string, remoteCaller: RemoteSubscriptionCaller): void {
     this.#remoteCallers.set(id, remoteCaller)
-    return true
   }
 
   removeRemoteCaller(id: string): void {
@@ -208,7 +211,7 @@ export class Subscriptions implements SubscriptionHost {
         description: 'AXONIQ-5000'
       })
     }
-    if (this.#subscriptions.has(id) || this.#remoteCallers.has(id)) {
+    if (this.isInUse(id)) {
       const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       throw new ServerError('AXONIQ-5007', message)
     }

@@ -40,8 +40,8 @@ class Call implements OutgoingCall {
     private readonly network: Network,
     readonly from: string,
     readonly to: string,
-    private readonly request: NodeCallRequest,
-    private readonly listener: NodeCallListener
+    readonly request: NodeCallRequest,
+    readonly listener: NodeCallListener
   ) {
     this.toServer = new Lane(network)
     this.toCaller = new Lane(network)
@@ -196,6 +196,11 @@ export class Network {
       const lane = call.from === from ? call.toServer : call.to === from ? call.toCaller : undefined
       while (lane !== undefined && lane.events.length > 0) call.deliver(lane)
     }
+  }
+
+  /** Returns the open calls from one node to a method of any other, so that a test can act as a misbehaving caller. */
+  openCalls(from: string, path: string): Call[] {
+    return [...this.#calls].filter(call => call.from === from && call.request.path === path && !call.isOver)
   }
 
   /** Breaks all connections between two nodes. */
