@@ -97,6 +97,11 @@ t.test('evaluates expressions', async t => {
     'xpath(\'<!DOCTYPE a [<!ENTITY x SYSTEM "file:///etc/passwd">]><a>&x;</a>\', "/a")': 'null',
     'formatDate(timestamp, "EEE d MMM yy \'at\' h:mm:ss.SSS a XXX, YYYY-ww", "Asia/Kolkata")':
       'Fri 1 Jan 27 at 3:35:07.123 PM +05:30, 2026-53',
+    'formatDate(timestamp + 14 * 3600000, "G W F H k K z Z", "UTC")': 'AD 0 1 0 24 0 UTC +0000',
+    'formatDate(timestamp + 10 * 86400000, "W F H k K z Z", "GMT+3")': '2 2 13 13 1 GMT+03:00 +0300',
+    '[1 <= 1, 2 <= 1, 1 >= 1, 1 >= 2, metaData.none contains "null"]': '[true,false,true,false,false]',
+    [`[xpath(${xml}, "//l", "NODE"), xpath(${xml}, "//x", "NODE"), xpath("{}", "/a")]`]: '["1",null,null]',
+    'jsonpath(\'{"a":1,"a":2}\', "a")': '2',
     '[day(timestamp, "GMT-11"), minute(timestamp, "UTC"), timestamp > "2027", timestamp % 1000]':
       '["31","05",true,123]'
   }))
@@ -108,6 +113,10 @@ t.test('the result table does not depend on how often changes are fetched', asyn
     'select(token)': '2 3 4 5',
     'payloadType = "B" | limit(2) | select(token as t) | select(t, token)': '2, 5,',
     'limit(0)': '',
+    'select(token) | limit()': '0 1 2 3 4 5',
+    'limit(3) | substring(payloadData, 5, 6)': '3 4 5',
+    'limit(2) | sortby(-token) | select(token)': '4 5',
+    'limit(1) | count()': '6',
     'select(token) | last day | LAST 1.5 hrs': '4 5',
     'count(payloadType = "A")': '2',
     'groupby(payloadType, count(), min(token), max(token), avg(token), sum(token))':
@@ -116,6 +125,13 @@ t.test('the result table does not depend on how often changes are fetched', asyn
     'groupby(payloadType, count() as n) | n < 3': 'A,2 C,1'
   }))
     for (const step of [1, 3, 6]) t.equal(tableOf(query, step), expected, query)
+})
+
+t.test('sortby attaches the values by which the client sorts', async t => {
+  const search = start('sortby(payloadType, -token)')
+  search.add(event('{}'), 7)
+  const [message] = search.waiting.take(1, 1e6)
+  t.equal(readTypedList(readEmbeddedMessage(message!, 2)!, 2).join(), 'Paid,-7')
 })
 
 t.test('columns get unique default names', async t => {
@@ -130,6 +146,13 @@ t.test('narrows the scope only by conditions that every row must satisfy', async
   for (const query of ['token > 4 or token < 2', 'not token > 4', 'select(9 as token) | token > 4'])
     t.equal(start(query).scope.fromToken, 0, query)
   t.equal(start('aggregateIdentifier = "a"').columns[0], 'eventIdentifier')
+  t.equal(start('timestamp > 5 and timestamp >= 9 and timestamp < 20').scope.sinceMs, 9)
+  for (const [window, agoMs] of Object.entries({
+    '90 secs': 90_000,
+    '2 minutes': 120_000,
+    week: 604_800_000
+  }))
+    t.equal(start(`last ${window}`).scope.sinceMs, NOW_MS - agoMs, window)
   const nowMs = new Date(2027, 2, 31).getTime()
   t.equal(start('last month', { nowMs }).scope.sinceMs, new Date(2027, 1, 28).getTime())
 })
@@ -145,6 +168,8 @@ t.test('an error reports its position and what was expected', async t => {
     'select(left("a"))': /at least 2 arguments/,
     'last 2 moons': /character 8 .*second, minute/,
     'limit(6)': /0 to 5/,
+    'formatDate(timestamp, "q")': /one of the letters .* found q/,
+    'select(xpath("<a/>", "/a", "LIST"))': /one of STRING, NUMBER, NODE, NODESET/,
     'token = 1e999999': /fewer digits/,
     ['('.repeat(200)]: /100 levels/,
     [' '.repeat(20_000)]: /maximum length of 16384/,

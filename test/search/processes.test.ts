@@ -1,7 +1,10 @@
 import { ChildProcess } from 'node:child_process'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { getPriority } from 'node:os'
 import t from 'tap'
 import { Evaluator } from '../../plugins/search/evaluator.js'
 import { type SearchLimits, SearchManager } from '../../plugins/search/search-manager.js'
+import { StreamSelector } from '../../plugins/search/stream-selector.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 const LIMITS = { concurrentMax: 2, heapBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
@@ -62,4 +65,43 @@ t.test('reuses an evaluator for the next search, and stops it after one idle min
   searches.release(search)
   clock.advance(60_000)
   await t.rejects(evaluator.run('take', 1), /search process failed/)
+})
+
+t.test('an evaluator in the background has a lower priority, and is not reused', async t => {
+  let child: ChildProcess | undefined
+  const onSpawn = (message: unknown) => {
+    child = (message as { process: ChildProcess }).process
+  }
+  subscribe('child_process', onSpawn)
+  t.teardown(() => unsubscribe('child_process', onSpawn))
+  const evaluator = new Evaluator(LIMITS)
+  t.teardown(() => evaluator.kill())
+  evaluator.moveToBackground()
+  t.equal(getPriority(child!.pid!), Math.max(10, getPriority()))
+  t.notOk(evaluator.isReusable)
+})
+
+t.test(
+  'the evaluator of persistent streams stops after one idle minute, and none starts after shutdown',
+  async t => {
+    const clock = new ManualClock()
+    const selector = new StreamSelector({ ...LIMITS, evaluatorsMax: 1, stepTimeoutMs: 60_000 }, clock)
+    t.teardown(() => selector.stop())
+    const validate = () => selector.select({ filter: '', paths: [] }, { firstToken: 0, events: [] })
+    const evaluators = () =>
+      [...selector.measurements()].find(({ name }) => name.endsWith('evaluators'))?.value
+    await validate()
+    clock.advance(59_999)
+    t.equal(evaluators(), 1)
+    clock.advance(1)
+    t.equal(evaluators(), 0)
+    selector.stop()
+    await t.rejects(validate(), { code: 'AXONIQ-1500' })
+  }
+)
+
+t.test('no search starts after shutdown', async t => {
+  const searches = new SearchManager(LIMITS, new ManualClock())
+  searches.stop()
+  t.throws(() => searches.admit({ waitingRows: 0, end() {} }), { code: 'AXONIQ-1500' })
 })

@@ -266,3 +266,19 @@ t.test('a stopping node waits only briefly for a streaming query from another no
   t.equal(cluster.get('a').queries.inProgress, 1)
   t.equal(await Promise.race([left.then(() => 'left'), new Promise(setImmediate)]), 'left')
 })
+
+t.test(
+  'the command handlers of a stopping node still serve the work in progress, and nothing else',
+  async t => {
+    const cluster = new TestCluster(['a', 'b'])
+    const a = cluster.get('a')
+    const { out } = handler(a.commands)
+    a.commands.dispatch('default', command({ id: 'c1' }), () => {})
+    void a.leave(5000)
+    cluster.network.settle()
+    a.commands.dispatch('default', command({ id: 'unrelated' }), () => {})
+    const metaData = { correlationId: { data: { $case: 'textValue' as const, value: 'c1' } } }
+    a.commands.dispatch('default', command({ id: 'needed', metaData }), () => {})
+    t.same(out.commandIds(), ['c1', 'needed'])
+  }
+)

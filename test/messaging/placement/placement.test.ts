@@ -140,3 +140,12 @@ t.test('no client is moved when balancing is disabled', async t => {
     []
   )
 })
+
+t.test('a stopping node without a reachable peer directs no client to itself', async t => {
+  const messaging = new TestCluster(['a']).get('a')
+  void messaging.leave(1000)
+  t.throws(() => messaging.placement.assignNode('default', { componentName: 'shop', tags: new Map() }), {
+    code: 'AXONIQ-1400',
+    message: /stopping/
+  })
+})

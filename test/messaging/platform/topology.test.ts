@@ -26,6 +26,7 @@ t.test('topology', async t => {
     session.subscribeTopology()
     one.unsubscribe('a')
     handler(messaging, 'h2', ['c'])
+    handler(messaging, 'also elsewhere', ['c'], 'other')
     one.subscribe({ name: 'b', clientId: 'h1', componentName: 'orders', loadFactor: 7 })
     one.close('gone')
     t.same(changes(out), [

@@ -13,7 +13,7 @@ import {
  */
 async function roundsWithMoves(
   t: Test,
-  { claimed = [0, 1], running = true, isPlanned = true }
+  { claimed = [0, 1], running = true, isPlanned = true, fails = false }
 ): Promise<number[]> {
   const { messaging, clock } = messagingWith()
   t.teardown(() => messaging.stop())
@@ -23,6 +23,7 @@ async function roundsWithMoves(
     set: async () => {}
   })
   const busy = connectProcessor(messaging, 'busy')
+  if (fails) busy.respondWith('failure')
   const idle = connectProcessor(messaging, 'idle')
   const rounds: number[] = []
   for (let round = 1; round <= 10; round++) {
@@ -32,11 +33,17 @@ async function roundsWithMoves(
     await new Promise(setImmediate)
     if (busy.instructions.splice(0).includes('releaseSegment 1')) rounds.push(round)
   }
+  t.same(messaging.processorBalancer.stats, { attempts: rounds.length, failures: fails ? rounds.length : 0 })
   return rounds
 }
 
 t.test('a persistent imbalance is retried with exponential backoff', async t => {
   t.same(await roundsWithMoves(t, {}), [2, 4, 8])
+  t.same(
+    await roundsWithMoves(t, { fails: true }),
+    [2, 4, 8],
+    'even if the client fails to release the segment'
+  )
 })
 
 t.test('nothing is moved to a paused client, while claims overlap, or by another node', async t => {

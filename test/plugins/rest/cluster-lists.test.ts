@@ -7,6 +7,7 @@ import { handler } from '../../messaging/command-fixtures.js'
 import { command, commandResponse, defaultOptions } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { connectProcessor } from '../../messaging/processor-fixtures.js'
+import { Handler } from '../../messaging/query/fixtures.js'
 import { inject, serve } from './fixtures.js'
 
 function threeNodes(t: Test) {
@@ -71,6 +72,7 @@ t.test('the clients of a 0.2.0 node are listed from the data that it does report
       )
   )
   handler(cluster.get('b').commands, { clientId: 'handles' })
+  new Handler(cluster.get('b').queries, { clientId: 'responds' })
   connectProcessor(cluster.get('b'), 'processes')
   connect('b', 'only sends')
   cluster.clock.advance(defaultOptions.peers.loadDelayMs)
@@ -78,10 +80,11 @@ t.test('the clients of a 0.2.0 node are listed from the data that it does report
   cluster.network.serve('c', [])
   t.match(await get('a', '/v1/components/clients'), {
     body: {
-      length: 3,
+      length: 4,
       0: { name: 'handles' },
-      1: { name: 'processes' },
-      2: { name: /unnamed/, componentName: 'shop' }
+      1: { name: 'responds' },
+      2: { name: 'processes' },
+      3: { name: /unnamed/, componentName: 'shop' }
     },
     headers: { 'myelin-older-nodes': /^b$/, 'myelin-silent-nodes': /^c$/ }
   })

@@ -4,8 +4,9 @@ import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { createGuard } from '../../../plugins/rest/access/guard.js'
+import { loginRoutes, plainLoginPage } from '../../../plugins/rest/access/login-routes.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
-import { systemClock } from '../../../src/kernel/index.js'
+import { ManualClock, readBundledFile, systemClock } from '../../../src/kernel/index.js'
 import type { HttpRoute } from '../../../src/wire/index.js'
 import { accessControl } from '../../support/access-control.js'
 import { ErrorLog, listener, serve } from './fixtures.js'
@@ -45,6 +46,10 @@ t.test('a route receives the fields of its request, and sets the status and head
   t.same([response.status, response.headers.get('location')], [201, 'there'])
   t.same(await response.json(), [{ context: 'own', '*': 'b/c d' }, ['1', '2'], { e: 3 }, 'shop'])
   t.equal((await ask('/a/own/b', { method: 'POST', body: '{' })).status, 400)
+  t.match(await (await ask('/a/own/b', { method: 'POST', body: '[]' })).json(), {
+    status: 400,
+    message: /must be a JSON object/
+  })
   t.equal((await ask('/a/own/b')).status, 405)
 })
 
@@ -174,4 +179,37 @@ t.test('without access control, a cross-origin page can start neither a backup n
     ] as const)
       t.equal((await app.inject({ url: '/a', headers })).statusCode, status)
   }
+})
+
+t.test(
+  'an oversized body without a login gets 413, and its connection is closed after ten seconds',
+  async t => {
+    const { gate } = accessControl({})
+    const clock = new ManualClock()
+    const guard = createGuard({ gate, sessions: new Sessions(clock, 1000), clientOf: () => undefined })
+    const http = listener(t, { clock, guard })
+    await http.listen([{ ...ROUTE, method: 'POST', operation: 'OPEN' }])
+    const openConnections = () => [...http.measurements()][0]!.value
+    const socket = connect(http.port, '127.0.0.1')
+    socket.write(
+      `POST /a HTTP/1.1\r\nHost: a\r\nContent-Type: text/plain\r\nContent-Length: 99999\r\n\r\n${'x'.repeat(20_000)}`
+    )
+    t.match(String(await once(socket, 'data')), /^HTTP\/1.1 413 /)
+    t.equal(openConnections(), 1, 'the client may still be sending')
+    clock.advance(10_000)
+    await once(socket, 'close')
+  }
+)
+
+t.test('without the dashboard, the login page is a plain form', async t => {
+  const { gate } = accessControl({})
+  const app = await serve(t, loginRoutes(plainLoginPage('<Store>'), gate, new Sessions(systemClock, 1000)))
+  const { headers, body } = await app.inject('/login?error')
+  t.match(headers['content-security-policy'], "default-src 'none'")
+  t.match(body, /Invalid user name or password.*<form method="post" action="login">/s)
+  t.notMatch(body, '<Store>', 'the product name is escaped')
+})
+
+t.test('a missing bundled file fails with advice', async t => {
+  await t.rejects(readBundledFile('dashboard/none.js'), { message: /dashboard\/none\.js.*npm run bundle/ })
 })
