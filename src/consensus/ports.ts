@@ -43,7 +43,7 @@ export interface GroupPosition {
   readonly digest?: number
   /** The most recent terms, oldest first and without gaps. They identify the history once the log has been compacted. */
   readonly terms?: readonly TermStart[]
-  /** The log digests of the entries immediately before this one, oldest first. See `StateTransfer.recentDigestsMax`. */
+  /** The log digests of the entries immediately before this position, oldest first. See `StateTransfer.recentDigestsMax`. */
   readonly recentDigests?: readonly number[]
   /** The checksum over the effects of all entries up to this position. */
   readonly stateDigest?: StateDigestValue
@@ -77,7 +77,7 @@ export interface Fork {
   readonly head: LogHead
   /** The peer's node name. */
   readonly peer: string
-  /** The peer's member id. A node that has lost its data rejoins with a new one. */
+  /** The peer's member id. A node that has lost its data rejoins with a new id. */
   readonly peerId: number
   /** The head of the peer's log at the time the fork was detected. */
   readonly peerHead: LogHead
@@ -113,8 +113,8 @@ export interface StateMachine {
   /** Sets the feature version for all subsequent entries. Also called at startup, before anything is applied. */
   useFeatureVersion?(version: number): void
   /**
-   * Returns a 32-bit checksum of the effect of the last `apply`, or of the whole state after it. It must be the same on all members, across
-   * releases, and cheap, because it is called after every `apply`. If absent, members do not compare their states.
+   * Returns a 32-bit checksum of the effect of the last `apply`, or of the whole state after it. The value must be the same on all members
+   * and across releases. The method runs after every `apply`, so it must be cheap. If absent, members do not compare their states.
    */
   stateDigest?(): number
   /** Transfers the state to peers that cannot catch up from the log. If absent, a new member needs the entire log. */
@@ -128,8 +128,8 @@ export interface StateTransfer {
   /** Opens a sink that replaces this node's state. Only one sink may be open at a time. */
   openSink(): Promise<StateSink>
   /**
-   * Returns whether this node's state, or the one described by `manifest`, is small enough that fsyncs and round trips dominate its
-   * transfer. Many small transfers run concurrently. Defaults to false.
+   * Returns whether a state is so small that fsyncs and round trips dominate its transfer time. `manifest` describes an incoming state;
+   * without it, this node's own state is meant. Many small transfers can run concurrently. Defaults to false.
    */
   isSmall?(manifest?: Buffer): boolean
   /**
@@ -144,8 +144,8 @@ export interface StateSource {
   /** Describes the contents of the state, so that the receiver can determine what it is missing. */
   readonly manifest: Buffer
   /**
-   * Yields the chunks that the receiver is missing according to `have`, its response to the manifest. Chunks are at most 1 MiB, in an order
-   * that the sink accepts. Can only be iterated once.
+   * Yields the chunks that the receiver is missing. `have` is the receiver's response to the manifest. Chunks are at most 1 MiB, and come
+   * in an order that the sink accepts. Can only be iterated once.
    */
   chunks(have: Buffer): AsyncIterable<Buffer>
   release(): void
@@ -157,8 +157,8 @@ export interface StateSink {
   /** Writes a chunk. Resolves once it is durable enough that a resumed transfer can skip it. */
   write(chunk: Buffer): Promise<void>
   /**
-   * Atomically and durably replaces the old state with the new one. The state machine neither prepares nor applies entries meanwhile. If
-   * the promise rejects, the old state remains in use. Rejects with `ForkedStateError` if the new state does not continue the old one.
+   * Atomically and durably replaces the old state. The state machine neither prepares nor applies entries meanwhile. If the promise
+   * rejects, the old state remains in use. Rejects with `ForkedStateError` if the new state lacks changes that were applied here.
    */
   commit(position: GroupPosition): Promise<void>
   /** Abandons the transfer and keeps the old state. Does nothing after a commit. */
@@ -191,7 +191,7 @@ export interface TransportReceiver {
   /** Reports that the node's process is known to have exited, because a connection was refused or reset. */
   ended(node: string): void
   streamOpened(node: string, header: Buffer, stream: PeerStream): void
-  /** Returns whether this node is member `id` of the group. If not, the transport notifies the sender. If absent, all are accepted. */
+  /** Returns whether this node is member `id` of the group. If not, the transport notifies the sender. If absent, any id is accepted. */
   isMember?(group: number, id: MemberId): boolean
 }
 

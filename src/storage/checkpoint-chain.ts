@@ -11,8 +11,8 @@ export interface StoredCheckpoint {
 
 export interface CheckpointChainOptions {
   /**
-   * Maximum number of records to retain. Must exceed the number of batches in the engine's write-ahead log, so that the loss of any of them
-   * is detected. Default: 10,000.
+   * Maximum number of records to retain. Must exceed the number of batches in the engine's write-ahead log, so that the loss of any such
+   * batch is detected. Default: 10,000.
    */
   readonly recordsMax?: number
 }
@@ -23,7 +23,7 @@ interface CheckpointRecord {
   /** Checksum of the previous record, or 0 in the first record. */
   readonly link: number
   readonly payloadChecksum: number
-  /** Number of records in the store, including this one. Makes the loss of the oldest records detectable. */
+  /** Number of records in the store, including this record. Lets `open` detect that the oldest records have been lost. */
   readonly retained: number
 }
 

@@ -5,7 +5,7 @@ import { parseSegmentFileName } from './segments/segment.js'
 import type { SegmentCheckpoint } from './segments/types.js'
 
 // This is the only module that unlinks, truncates or replaces event files. The rest of the event store uses a file system that rejects
-// those operations (`protectEventFiles`). Without evidence that data may be destroyed, it is quarantined instead (ADR 25).
+// those operations (`protectEventFiles`). Data is quarantined unless there is evidence that it can safely be destroyed (ADR 25).
 
 /** The justification for destroying event data. */
 export type Justification =
@@ -13,9 +13,9 @@ export type Justification =
   | { readonly kind: 'staging' }
   /** The data lies beyond this checkpoint, and the journal has been verified to contain it. */
   | { readonly kind: 'journaled'; readonly checkpoint: SegmentCheckpoint }
-  /** Verified, fsynced files on this node hold the same records, or the result of a committed transformation of them. */
+  /** Verified, fsynced files on this node hold the same records, or those records after a committed transformation. */
   | { readonly kind: 'successor' }
-  /** These members, which are required to retain the range, have just verified their replicas of it. */
+  /** `nodes` are required to retain this token range, and each has just verified its replica of the range. */
   | { readonly kind: 'attested'; readonly nodes: readonly string[]; readonly required: number }
   /** The file ends before `nextToken`, and a committed entry has deleted all events before `deletedBefore`. */
   | { readonly kind: 'expired'; readonly nextToken: number; readonly deletedBefore: number }

@@ -23,9 +23,7 @@ export interface FileSystem {
   remove(path: string): Promise<void>
   /** Removes a directory if it is empty, and otherwise does nothing. */
   removeIfEmpty(directory: string): Promise<void>
-  /**
-   * Fsyncs a directory, which makes creations, renames and removals in it durable. Returns false if the file system does not support this.
-   */
+  /** Fsyncs a directory to make its creations, renames and removals durable. Returns false if the file system cannot fsync directories. */
   syncDirectory(path: string): Promise<boolean>
   /** Returns the number of bytes available to an unprivileged user on the file system that contains `path`. */
   freeBytes(path: string): Promise<number>

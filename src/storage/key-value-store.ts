@@ -28,7 +28,7 @@ export interface KeyValueStoreInfo {
 
 /**
  * An ordered map from byte keys to byte values. It holds the state of a node as of the last checkpoint, and never holds the only copy of an
- * acknowledged event. Keys are non-empty and compare as unsigned bytes. Values may be empty. The store copies both.
+ * acknowledged event. Keys are non-empty and compare as unsigned bytes. Values may be empty. The store copies keys and values.
  */
 export interface KeyValueStore {
   readonly info: KeyValueStoreInfo

@@ -57,9 +57,9 @@ export interface LogStorage {
   /** Whether the log had never been written to when it was opened. */
   readonly isNew?: boolean
   /**
-   * Recovers the stored log and returns the state of each group. `checkpoints` gives the entries that each group no longer needs;
-   * corruption that affects only those is merely logged. A torn write at the end is discarded. Corruption that is followed by valid records
-   * sets `corruption` on the affected groups.
+   * Recovers the stored log and returns the state of each group. `checkpoints` gives the entries that each group no longer needs.
+   * Corruption that affects only those entries is merely logged. A torn write at the end is discarded. Corruption that is followed by valid
+   * records sets `corruption` on the affected groups.
    */
   open(checkpoints: ReadonlyMap<number, LogCheckpoint>): Promise<readonly RecoveredGroup[]>
   /**
@@ -72,7 +72,7 @@ export interface LogStorage {
    * for as long as possible, so that its outcome is known. Each call also triggers a new check for free space.
    */
   refusal?(): StorageFullError | undefined
-  /** Returns the entries from `from` to `to` (inclusive), limited to `bytesMax` bytes of data, but at least one entry if there is any. */
+  /** Returns the entries from `from` to `to` (inclusive), up to `bytesMax` bytes of data. The first entry is returned even if larger. */
   entries(group: number, from: number, to: number, bytesMax: number): Promise<readonly LogEntry[]>
   /** Returns the term of an entry or of the checkpoint, or undefined for any other index. Served from memory. */
   term(group: number, index: number): number | undefined
@@ -82,9 +82,9 @@ export interface LogStorage {
   /** Discards the entries up to and including the checkpoint. Files without live records are recycled. */
   dropPrefix(group: number, checkpoint: LogCheckpoint): void
   /**
-   * Starts erasing the bytes of dropped entries and removed groups from the disk. With `group`, this also covers all current entries of
-   * that group, once they are dropped. Returns a function that must be polled until it reports that the erasure is complete. Other groups
-   * do not delay the erasure. The request does not survive a restart. A log whose dropped entries leave no trace omits this method.
+   * Starts erasing the bytes of dropped entries and removed groups from the disk. With `group`, that group's current entries are erased
+   * too, once they have been dropped. Poll the returned function until it reports that the erasure is complete. Other groups do not delay
+   * the erasure, and it does not resume after a restart. A log whose dropped entries leave no trace omits this method.
    */
   beginErasure?(group?: number): Promise<() => Promise<boolean>>
   /** Removes a group. Later appends for the group are ignored. */

@@ -21,9 +21,7 @@ const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT'])
 const MISSING_CODES = new Set(['ENOENT', 'ENOTDIR'])
 /** EBUSY means that another file system is mounted on the directory. */
 const NOT_EMPTY_CODES = new Set(['ENOTEMPTY', 'EEXIST', 'EBUSY'])
-/**
- * Returned by file systems that cannot fsync directories, such as network shares (EPERM on Windows). A failing disk returns other codes.
- */
+/** Error codes of file systems that cannot fsync directories, such as network shares (EPERM on Windows). Disk failures use other codes. */
 const DIRECTORY_SYNC_UNSUPPORTED_CODES = new Set(['EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM'])
 
 /** The `FileSystem` implementation for real disks, based on `node:fs`. */

@@ -21,14 +21,14 @@ export class StorageCorruptionError extends Error {
   override readonly name = 'StorageCorruptionError'
 }
 
-/** The state received from the leader lacks something that this replica has applied. The replica stops and keeps its own state. */
+/** The state received from the leader lacks changes that this replica has already applied. The replica stops and keeps its own state. */
 export class ForkedStateError extends Error {
   override readonly name = 'ForkedStateError'
 }
 
 /**
- * Ends every message that suggests restarting a node with empty directories. A node cannot know whether it holds the last replica of a
- * context, so no message ever suggests deleting data.
+ * Appended to every message that suggests restarting a node with empty directories. A node cannot know whether it holds the last replica of
+ * a context, so no message ever suggests deleting data.
  */
 export const REPLACE_ADVICE =
   'If all of this node\'s contexts have a leader on another node (check with "myelin contexts" there), it can also rejoin with empty directories: move the old ones aside and keep them until it has caught up. Otherwise it may hold the last replica: delete nothing, and see docs/how-to/recover-a-data-directory.md. A SECONDARY may hold the last copy of old events in either case'
@@ -37,6 +37,6 @@ export const REPLACE_ADVICE =
 export const REJOIN_ADVICE =
   'Stop this node, move only its journal away, and restart it: it keeps its events and rejoins as a new member'
 
-/** Follows every suggestion to restore directories from a backup. With its old journal, a member would vote as if it had lost nothing. */
+/** Appended to every suggestion to restore from a backup. A member restored with its old journal would vote as if it had lost nothing. */
 export const RESTORE_ADVICE =
   'A cluster member must be restored without its journal, so that it rejoins as a new member'

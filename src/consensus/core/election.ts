@@ -42,7 +42,7 @@ export function startCampaign(raft: Raft, campaign: CampaignType): void {
   }
 }
 
-/** Sends this node's own vote as a message, so that it only counts once the term and the vote are durable. */
+/** Sends this node's vote for itself as a message, so that the vote is counted only after the term and the vote are durable. */
 function voteForSelf(raft: Raft, isPreElection: boolean, term: number): void {
   const vote = new Message(isPreElection ? MessageType.preVoteResponse : MessageType.voteResponse, raft.id)
   vote.term = term
@@ -103,7 +103,7 @@ export function handleVoteResponse(raft: Raft, response: Message): void {
   const { from, type, reject } = response
   if (reject) {
     maybeCommitByVote(raft, response)
-    // The rejection may have revealed a committed configuration change. This node is then a follower again until it has applied it.
+    // If the rejection revealed a committed configuration change, this node has reverted to follower to apply that change first.
     if (raft.role !== Role.candidate && raft.role !== Role.preCandidate) return
   }
   const suffix = reject ? ' rejection' : ''

@@ -13,7 +13,7 @@ export class GroupConfig {
     return this.outgoing.size > 0
   }
 
-  /** Creates a configuration from its stored form, or copies one. */
+  /** Creates a configuration from its stored form, or copies an existing configuration. */
   static from(source: ConfState | GroupConfig): GroupConfig {
     const config = new GroupConfig()
     config.voters = new Set(source.voters)

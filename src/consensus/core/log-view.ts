@@ -11,7 +11,7 @@ export interface LogView {
   /** Returns the term of an entry in [firstIndex() - 1, lastIndex()], or undefined outside that range. */
   term(index: Index): Term | undefined
   /**
-   * Returns the entries in [from, to), limited to `bytesMax` as measured by `entrySize`, but at least one. Returns undefined if they are
+   * Returns the entries in [from, to), up to `bytesMax` as measured by `entrySize`, but at least one entry. Returns undefined if they are
    * not in memory. The view then starts loading them, and the core retries after `entriesLoaded`.
    */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | undefined

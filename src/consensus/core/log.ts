@@ -160,7 +160,7 @@ export class RaftLog {
   }
 
   /**
-   * Whether a committed configuration change has not been applied yet. If so, this node's voters may be stale, and it must not campaign.
+   * Whether a committed configuration change has not been applied yet. If so, this node's voter set may be stale, so it must not campaign.
    */
   get hasUnappliedConfChange(): boolean {
     const first = this.confIndexes[0]
@@ -173,8 +173,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the next committed entries to apply, keeping the bytes being applied within `applyBytesMax`. Returns none while a snapshot is
-   * pending or the entries are being loaded.
+   * Returns the next committed entries to apply, so that at most `applyBytesMax` bytes are being applied at a time. Returns an empty array
+   * while a snapshot is pending or the entries are being loaded.
    */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return []

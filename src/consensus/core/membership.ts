@@ -19,7 +19,7 @@ export interface AppliedChange {
 
 /**
  * Applies the configuration change at `index` and returns the resulting configuration. Skips a change that an installed snapshot already
- * covers, because applying it to the newer configuration could fail or undo a later change.
+ * covers, because applying that change to the snapshot's newer configuration could fail or undo a later change.
  */
 export function applyConfChange(raft: Raft, index: Index, { change, computeGate }: AppliedChange): ConfState {
   if (index <= raft.confIndex) return raft.tracker.config.toConfState()
@@ -77,7 +77,7 @@ export function completeAutoLeave(raft: Raft): void {
 
 /**
  * Replaces the log and the configuration with those of a snapshot (Raft §7). Returns false if the snapshot is obsolete, the log already
- * contains it, or this node is not in its configuration.
+ * contains the snapshot's last entry, or this node is not in the snapshot's configuration.
  */
 export function restoreSnapshot(raft: Raft, snapshot: SnapshotMeta): boolean {
   const { index, term, conf } = snapshot

@@ -29,7 +29,7 @@ export interface RaftOptions {
   readonly messageEntriesMax: number
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
-  /** Maximum size of this leader's unapplied entries. Further proposals are dropped, but one is always accepted if none are pending. */
+  /** Maximum size of this leader's unapplied entries. Further proposals are dropped. With nothing pending, any size is accepted. */
   readonly uncommittedBytesMax: number
   /** Maximum size of the entries that were handed to the driver and are not yet reported as applied. */
   readonly applyBytesMax: number
@@ -39,7 +39,7 @@ export interface RaftOptions {
   readonly stepDownOnRemoval: boolean
   readonly proposalForwarding: boolean
   readonly validateConfChanges: boolean
-  /** Whether the driver may call `forgetLeader`. That would be unsafe with lease-based reads, which this core does not implement. */
+  /** Whether the driver may call `forgetLeader`. The call would be unsafe with lease-based reads, which this core does not implement. */
   readonly allowForgetLeader: boolean
   /** Maximum number of reads awaiting confirmation. Further reads are dropped. */
   readonly waitingReadsMax: number

@@ -32,7 +32,7 @@ export class Progress {
   loading = false
   /** Whether the peer must receive a snapshot first, even if the log has all the entries it needs. */
   needsSnapshot = false
-  /** The last commit index sent to the peer. It regresses if the peer turns out to be missing entries. */
+  /** The last commit index sent to the peer. It is lowered if the peer turns out to be missing entries. */
   sentCommit: Index = 0
   readonly inflights: Inflights
 

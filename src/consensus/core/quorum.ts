@@ -4,8 +4,8 @@ export const VoteResult = { pending: 0, lost: 1, won: 2 } as const
 export type VoteResult = (typeof VoteResult)[keyof typeof VoteResult]
 
 /**
- * Returns the highest index that a majority of the voters has acknowledged (Raft §5.3). A missing acknowledgement counts as 0. Returns
- * `UNLIMITED` if there are no voters, so that an empty `outgoing` set does not constrain a joint quorum.
+ * Returns the highest index that a majority of the voters has acknowledged (Raft §5.3). A missing acknowledgement is treated as index 0.
+ * Returns `UNLIMITED` if there are no voters, so that an empty `outgoing` set does not constrain a joint quorum.
  */
 export function majorityCommittedIndex(
   voters: ReadonlySet<MemberId>,
@@ -18,7 +18,7 @@ export function majorityCommittedIndex(
   return indexes[indexes.length - majority(indexes.length)]!
 }
 
-/** Tallies a vote (Raft §5.2). It is won once a majority has granted it, and lost once that is impossible. An empty voter set wins. */
+/** Tallies a vote (Raft §5.2). It is won with a majority, and lost once a majority is out of reach. With no voters, it is won. */
 export function majorityVoteResult(
   voters: ReadonlySet<MemberId>,
   votes: (id: MemberId) => boolean | undefined

@@ -37,7 +37,7 @@ export class RaftCore {
   readonly raft: Raft
   #soft: SoftState
   #hard: HardState
-  /** With synchronous storage writes: the messages that the next `advance` steps. */
+  /** With synchronous storage writes: the self-addressed messages to process in the next `advance` call. */
   #onAdvance: Message[] = []
 
   constructor(private readonly options: RaftOptions) {
@@ -257,7 +257,7 @@ export class RaftCore {
     return snapshot !== undefined || this.raft.log.unstable.entries.length > 0
   }
 
-  /** The response carries the current term, because another leader may overwrite the entries before it arrives (the ABA problem). */
+  /** The response carries the current term, because another leader may overwrite the entries during the write (the ABA problem). */
   #storageAppendResponse(snapshot: SnapshotMeta | undefined): Message {
     const { raft } = this
     const response = new Message(MessageType.storageAppendResponse, raft.id, APPEND_THREAD)

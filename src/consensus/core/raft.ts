@@ -188,7 +188,7 @@ export class Raft {
     this.trace.info(() => `${this.hex} became leader at term ${this.term}`)
   }
 
-  /** Appends proposals to the leader's log. Returns false if they would exceed `uncommittedBytesMax`, unless no others are pending. */
+  /** Appends proposals to the leader's log. Returns false if other proposals are pending and the total exceeds `uncommittedBytesMax`. */
   appendEntries(proposed: readonly { kind: number; data: Buffer }[]): boolean {
     const last = this.log.lastIndex
     const entries: Entry[] = proposed.map(({ kind, data }, i) => ({
@@ -205,7 +205,7 @@ export class Raft {
       return false
     }
     const index = this.log.append(entries)
-    // The leader acknowledges its own entries with a message, as followers do, so that they only count once they are durable.
+    // Like a follower, the leader acknowledges its entries with a message, so that they count toward the quorum only once durable.
     const own = new Message(MessageType.appendResponse, this.id)
     own.index = index
     this.send(own)

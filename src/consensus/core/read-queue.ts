@@ -31,7 +31,7 @@ export class ReadQueue {
     return this.#requests.length
   }
 
-  /** Whether requests are waiting and no round is in flight for any of them. */
+  /** Whether requests are waiting and none of them has a heartbeat round in flight. */
   get isRoundDue(): boolean {
     const oldest = this.#requests[0]
     return oldest !== undefined && oldest.sequence > this.#lastSequence
@@ -50,7 +50,7 @@ export class ReadQueue {
     this.#isRoundQueued = false
   }
 
-  /** Queues a request for the next round to be sent. A round that was sent before the request arrived cannot confirm it. */
+  /** Queues a request for the next heartbeat round. A round that was sent before the request arrived cannot confirm the request. */
   add(index: Index, from: MemberId, context: number): void {
     const sequence = this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1
     this.#requests.push({ sequence, index, from, context })

@@ -10,8 +10,8 @@ export function broadcastAppend(raft: Raft): void {
 
 /**
  * Broadcasts a new commit index, unless it can be deferred. Only the commit of a single entry is deferred. Larger commits are sent
- * immediately, so that peers can apply them while waiting for more. So are configuration changes, because a leader that removes itself must
- * not be the only node that knows about the commit.
+ * immediately, so that peers can apply them while waiting for more. Commits of configuration changes are also sent immediately, because a
+ * leader that removes itself must not be the only node that knows about the commit.
  */
 export function maybeBroadcastCommit(raft: Raft, before: Index): void {
   const { options, log } = raft
@@ -137,8 +137,8 @@ export function broadcastHeartbeat(raft: Raft): void {
 
 /**
  * Advances the commit index if possible, and returns whether it did. Only an entry from the current term is committed by counting replicas;
- * earlier entries are committed indirectly (Raft §5.4.2). The term is checked at the quorum index, before the gate lowers it, so that a
- * gate that is still at entries from earlier terms does not block commits needlessly.
+ * earlier entries are committed indirectly (Raft §5.4.2). The term is checked at the quorum index, not at the lower index that the gate
+ * allows. Otherwise, nothing could be committed while the gate's learners are still storing entries from earlier terms.
  */
 export function maybeCommit(raft: Raft): boolean {
   const quorum = raft.tracker.committed()

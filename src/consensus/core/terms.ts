@@ -13,7 +13,7 @@ export function handleHigherTerm(raft: Raft, message: Message): boolean {
     raft.trace.info(() => `${describeVote(raft, 'ignored', message)}: ${describeLease(raft)}`)
     return false
   }
-  // Neither a pre-vote request nor a granted pre-vote changes the term. The candidate increments it once it has a quorum.
+  // Neither a pre-vote request nor a granted pre-vote changes the term. The candidate increments its term after winning the pre-vote.
   if (type === MessageType.preVote || (type === MessageType.preVoteResponse && !message.reject)) return true
   raft.trace.info(
     () =>
@@ -26,8 +26,8 @@ export function handleHigherTerm(raft: Raft, message: Message): boolean {
 }
 
 /**
- * Handles a message with a stale term (Raft §5.1), replying with the current term where that is useful. Only information that holds in any
- * term is still used: the sender's commit index, or an installed snapshot.
+ * Handles a message with a stale term (Raft §5.1), replying with the current term where that is useful. The message is otherwise ignored,
+ * except for information that is valid in any term: the sender's commit index, or an installed snapshot.
  */
 export function handleLowerTerm(raft: Raft, message: Message): void {
   const { checkQuorum, preVote } = raft.options

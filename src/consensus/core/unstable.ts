@@ -22,7 +22,7 @@ export class Unstable {
     this.offsetInProgress = offset
   }
 
-  /** The first index after the pending snapshot. Undefined if there is none, in which case storage has the first index. */
+  /** The first index after the pending snapshot. Undefined if no snapshot is pending; the stored log then determines the first index. */
   get firstIndex(): Index | undefined {
     return this.snapshot === undefined ? undefined : this.snapshot.index + 1
   }

@@ -4,8 +4,8 @@ import { Role } from './types.js'
 
 /**
  * Adds this node's commit index to a vote request or rejection. Without it, elections can deadlock: a demoted leader with a longer log
- * rejects every candidate, and the member that could win never learns that the configuration that allows it to is committed (etcd #10563,
- * raft-rs #411).
+ * rejects every candidate. A candidate could win without that vote under the new configuration, but never learns that the configuration is
+ * committed (etcd #10563, raft-rs #411).
  */
 export function attachCommitInfo(raft: Raft, message: Message): void {
   if (!raft.options.commitInVotes) return
@@ -15,8 +15,8 @@ export function attachCommitInfo(raft: Raft, message: Message): void {
 
 /**
  * Advances the commit index from a vote message, if this log has the same entry. By the Log Matching Property, all earlier entries then
- * match too (Raft §5.3). A commit holds in every term, so stale messages count as well: a node that incremented its term in a failed
- * campaign may need one to learn of the configuration in which it can win.
+ * match too (Raft §5.3). Messages with a stale term are used too, because a commit is valid in every term. After a failed campaign has
+ * raised its term, a node may need a stale message to learn of the configuration in which it can win.
  */
 export function maybeCommitByVote(raft: Raft, { voteCommit, voteCommitTerm }: Message): void {
   const { log } = raft

@@ -55,7 +55,7 @@ export class Consensus {
   readonly #shared: SharedResources
   readonly #ticker: Ticker
   readonly #supervisor: Supervisor
-  /** Whether `close` is transferring leadership. Groups in which this node is the sole voter already reject proposals. */
+  /** Whether `close` has started transferring leadership. From then on, groups in which this node is the sole voter reject proposals. */
   #isClosing = false
   #isClosed = false
 
@@ -232,8 +232,8 @@ export class Consensus {
   }
 
   /**
-   * Returns whether this node is an initial member with peers that has not stored the bootstrap entries yet, for example because the disk
-   * is full. Those entries count as applied before they are stored.
+   * Returns whether this node is an initial member of a multi-node group and has not stored the bootstrap entries yet, for example because
+   * the disk is full. Bootstrap entries are treated as applied even before they are stored.
    */
   isBootstrapPending(group: number): boolean {
     return this.recoveredLog.isLost(group, this.applied(group))
@@ -275,7 +275,7 @@ export class Consensus {
   /** Returns the node name of the group's leader, if known. Unlike `status`, it is cheap enough to call for every client request. */
   leaderOf(group: number): string | undefined {
     const target = this.#groups.get(group)?.components
-    // A group that has stopped on this node is not the leader, and no longer learns of leader changes.
+    // If the group has stopped on this node, this node is not its leader and no longer learns of leader changes.
     if (target?.replica.failure !== undefined) return undefined
     // The membership table may still have this node's previous name.
     if (target?.replica.isLeader === true) return this.options.node

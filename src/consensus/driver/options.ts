@@ -31,7 +31,7 @@ export interface Limits {
   readonly readsMax: number
   /** Maximum number of committed entries that the target of a leadership transfer may still have to apply. */
   readonly applyLagMax: number
-  /** Number of groups led by this node that never quiesce, per follower node. */
+  /** For each follower node, how many of the groups led by this node are kept from quiescing. */
   readonly awakeGroupsMin: number
 }
 

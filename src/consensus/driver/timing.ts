@@ -28,7 +28,7 @@ export interface Timing {
   readonly diskTimeoutMs: number
   /** Interval for retrying a write while the disk is full. */
   readonly fullRetryMs: number
-  /** How long a higher-priority member must keep up before it becomes leader, and the cooldown after such a transfer. */
+  /** How long a higher-priority member must keep up before it is made leader, and the cooldown after that transfer. */
   readonly preferAfterMs: number
   readonly preferPauseMs: number
   /** Interval for rebalancing leadership across nodes, or 0 to disable it (`myelin.raft.leader-balance-interval`). */

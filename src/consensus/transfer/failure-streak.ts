@@ -9,12 +9,12 @@ export interface FailureStreak {
   readonly bytes: number
 }
 
-/** Transfers resume where they were interrupted, so an attempt that has sent this many bytes counts as progress. */
+/** Transfers resume where they were interrupted, so an interrupted attempt that has sent this many bytes ends the streak. */
 const PROGRESS_BYTES = 256 * 1024 * 1024
 /** Attempts that fail at the same point can differ by this many bytes, because of the chunks in flight. */
 const IN_FLIGHT_BYTES = 64 * 1024 * 1024
 
-/** Returns the streak after an attempt that sent `bytes`, or undefined if the streak is over. A busy node does not count as a failure. */
+/** Returns the streak after an attempt that sent `bytes`, or undefined if it has ended. A "busy" rejection leaves it unchanged. */
 export function updateStreak(
   streak: FailureStreak | undefined,
   result: TransferResult,

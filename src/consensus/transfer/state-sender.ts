@@ -7,7 +7,7 @@ import { asFailure, TransferFailure, withFailureReason } from './transfer-failur
 export interface StateSenderOptions {
   readonly frames: FrameStream
   readonly source: StateSource
-  /** Charged with bytes, and shared by all outgoing streams of the node. */
+  /** Limits the bytes per second across all outgoing streams of the node. */
   readonly throttle: Throttle
   readonly windowChunks: number
   readonly stallMs: number

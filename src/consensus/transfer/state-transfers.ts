@@ -130,7 +130,8 @@ export class StateTransfers {
   }
 
   /**
-   * Returns the slots that a group must acquire before opening its state. Small states have their own, so they never wait for large ones.
+   * Returns the slot pool from which a group must acquire a slot before opening its state. Small states have a separate pool, so they never
+   * wait for large states.
    */
   slots(isSmall: boolean): TransferSlots {
     return this.#slots[isSmall ? 'small' : 'large']
@@ -281,7 +282,7 @@ export class StateTransfers {
 /** Part of the peer protocol: `isBusy` matches this text in rejections from other nodes, so it must not change. */
 const BUSY = 'groups at most at a time, or is being stopped'
 
-/** Returns whether either node had too many transfers. This matches the message, because a peer's rejection carries nothing else. */
+/** Returns whether either node had too many transfers. It checks the error text, because a peer's rejection contains nothing else. */
 export function isBusy({ message }: { readonly message: string }): boolean {
   return message.endsWith(BUSY)
 }

@@ -16,7 +16,7 @@ export class TransferFailure extends Error {
   }
 }
 
-/** Settles as the promise does, but rejects with a `TransferFailure`. */
+/** Returns the promise's result, and converts a rejection into a `TransferFailure`. */
 export async function withFailureReason<T>(reason: FailureReason, promise: Promise<T>): Promise<T> {
   try {
     return await promise

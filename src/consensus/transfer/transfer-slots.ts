@@ -9,7 +9,7 @@ export class TransferSlots {
     return this.#waiting.size
   }
 
-  /** Acquires a slot, or returns false if none is free. `retry` is then called when one is released, and must acquire it synchronously. */
+  /** Acquires a slot. If none is free, returns false and calls `retry` after a release. `retry` must acquire the slot synchronously. */
   take(retry: () => void): boolean {
     if (this.free === 0) {
       this.#waiting.add(retry)

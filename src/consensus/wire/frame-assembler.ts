@@ -10,7 +10,7 @@ export interface FrameAssemblerOptions {
   readonly messageBytesMax: number
 }
 
-/** Payloads are copied if the frame's buffer is more than this many times their size, so that the buffer can be garbage collected. */
+/** Payloads are copied if the frame's buffer exceeds their total size by this factor, so that the buffer can be garbage collected. */
 const PINNED_FACTOR = 4
 
 /** Decodes the frames of one stream into messages, and reassembles messages that arrive in chunks. */

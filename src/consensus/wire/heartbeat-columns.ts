@@ -21,7 +21,7 @@ type Column = (typeof COLUMNS)[number]
 
 const ColumnKind = { zero: 0, constant: 1, values: 2 } as const
 
-/** Returns whether a message is a heartbeat or heartbeat response that uses only the column fields. Others are written as records. */
+/** Returns whether a message is a heartbeat or heartbeat response that uses only the column fields. Other messages become records. */
 export function isColumnarHeartbeat(message: Message): boolean {
   return (
     (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse) &&

@@ -4,8 +4,8 @@ import type { ConfState, Entry, MemberId, SnapshotMeta } from '../core/types.js'
 import type { GroupMessage } from '../ports.js'
 
 /**
- * A message is encoded as type, group, to, from, a bit mask of the non-zero fields, and their values in bit order. Newer versions add
- * higher bits, whose values follow the known ones and are ignored.
+ * A message is encoded as type, group, to, from, a bit mask of the non-zero fields, and their values in bit order. Newer versions may add
+ * fields with higher bits. Their values follow the known fields, and this version ignores them.
  */
 const NUMBERS = [
   'term',

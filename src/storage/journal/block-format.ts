@@ -16,7 +16,7 @@ export function fragmentChecksum(serial: number, block: number, type: number, by
   return crc32(bytes, (Math.imul(serial, 0x9e3779b1) ^ Math.imul(block + 1, 0x85ebca6b) ^ type) >>> 0)
 }
 
-/** Returns the bytes left in the block at `position`, or 0 if at most a fragment header would fit. Those last bytes are zero padding. */
+/** Returns the bytes left in the block at `position`, or 0 if there is no space for data after a fragment header (the rest is padding). */
 export function bytesLeftInBlock(position: number): number {
   const left = BLOCK_BYTES - (position % BLOCK_BYTES)
   return left <= FRAGMENT_HEADER_BYTES ? 0 : left

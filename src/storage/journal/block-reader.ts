@@ -16,7 +16,7 @@ const EMPTY_BLOCK = Buffer.alloc(BLOCK_BYTES)
 /** The result of reading at one position of a journal file. */
 export type ReadResult =
   | { readonly kind: 'record'; readonly position: number; readonly end: number; readonly bytes: Buffer }
-  /** There is no valid record here. What follows determines whether this is the end of the log or corruption. */
+  /** There is no valid record here. The bytes that follow determine whether this is the end of the log or corruption. */
   | { readonly kind: 'invalid'; readonly position: number }
   | { readonly kind: 'endOfFile'; readonly position: number }
 
@@ -84,7 +84,7 @@ export class BlockReader {
     if (from % BLOCK_BYTES === 0) return this.#skipEmptyBlocks(from)
     const { bytes, start } = this
     const blockEnd = Math.min(from - (from % BLOCK_BYTES) + BLOCK_BYTES, this.#end) - start
-    // A recycled file is full of stale records that every crash recovery has to search, so use the fast native `indexOf`.
+    // Every crash recovery has to search the stale records in a recycled file, so use the fast native `indexOf`.
     const serial = Buffer.allocUnsafe(4)
     serial.writeUInt32BE(this.serial)
     const found = bytes.subarray(from - start + SERIAL_AT, blockEnd).indexOf(serial)
@@ -95,7 +95,7 @@ export class BlockReader {
     return this.#skipEmptyBlocks(blockEnd + start)
   }
 
-  /** Skips all-zero blocks. A preallocated file has them after its last record, and crash recovery searches the whole file. */
+  /** Skips all-zero blocks, which fill a preallocated file after its last record. Crash recovery searches the whole file. */
   #skipEmptyBlocks(from: number): number {
     let at = from - this.start
     while (

@@ -31,12 +31,12 @@ interface Chunk {
 
 const CHUNKS_PER_FILE = 16
 const CHUNK_ENTRIES_MAX = 16_384
-/** How many files' worth of obsolete records are tolerated, on top of an amount equal to the live data. */
+/** Tolerated size of obsolete records, in journal files. This is in addition to an allowance equal to the size of the live data. */
 const SLACK_FILES = 3
 
 /**
- * Copies the live entries that pin the oldest file to the end of the journal, so that a group that never checkpoints does not keep every
- * other group's records on disk (ADR 30). Entries are read in the background, and an append waits for at most one bounded write.
+ * Copies the oldest file's live entries to the end of the journal. Otherwise a group that never checkpoints would keep every other group's
+ * records on disk (ADR 30). Entries are read in the background, and an append waits for at most one bounded write.
  */
 export class CarryForward {
   carriedBytes = 0
@@ -44,7 +44,7 @@ export class CarryForward {
   erasingBelow = 0
   /** Set after a failed round, to avoid a busy loop on a persistent failure. The next checkpoint or erasure poll clears it. */
   isPaused = false
-  /** The next round waits until the journal has written this many bytes, so that copies never exceed new records in volume. */
+  /** The next round waits until the journal has written this many bytes, so that more bytes are never copied than newly appended. */
   #notBeforeWrittenBytes = 0
   #warnedAtSerial = 0
   /** The current round. It stops once it has processed the files that existed when it started, or is no longer needed. */
@@ -82,7 +82,7 @@ export class CarryForward {
     this.#notBeforeWrittenBytes = writer.writtenBytes + this.carriedBytes - carriedBefore
   }
 
-  /** Returns the serial number of the oldest file with live entries, if they should be carried forward now. */
+  /** Returns the serial number of the oldest file with live entries, or undefined if nothing should be carried forward now. */
   #nextSerial(below: number): number | undefined {
     const { groups, files, writer, fileBytes } = this.options
     let oldest = below
@@ -92,7 +92,7 @@ export class CarryForward {
       liveBytes += group.entryBytes
     }
     if (this.#isStopped || oldest === below) return undefined
-    // The reserve is meant for in-flight appends. Spend it on a copy only if a single step frees every file.
+    // The reserved disk space is meant for in-flight appends. Use it for copying only if a single write frees every old file.
     if (writer.isFull && liveBytes > fileBytes / CHUNKS_PER_FILE) return undefined
     const isWasteful = files.bytesFrom(oldest) > 2 * liveBytes + SLACK_FILES * fileBytes
     const isWithinBudget = writer.writtenBytes >= this.#notBeforeWrittenBytes
@@ -115,7 +115,7 @@ export class CarryForward {
     return chunks
   }
 
-  /** Continues into newer files, because a chunk that reaches the end of the log becomes an ordinary record that release 0.3.0 can read. */
+  /** Reads on into newer files. If the chunk reaches the end of the log, it is written as an ordinary record, readable by release 0.3.0. */
   async #readChunk(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Chunk> {
     assert(group.runOf(first) !== undefined, `group ${number} pins a record that has no live entries`)
     const { truncations } = group

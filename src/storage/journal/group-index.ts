@@ -16,9 +16,7 @@ export class GroupIndex {
   lastChecksum = 0
   /** Serial number of the file with the newest record. The hard state must be rewritten before that file is retired. */
   newestSerial = 0
-  /**
-   * Whether a checkpoint has truncated conflicting entries and no record reflects that yet. One must be written before a file is retired.
-   */
+  /** Whether a checkpoint has caused a truncation that no record reflects yet. A record must be written before any file is retired. */
   isTruncationUnwritten = false
   /** Number of times the log's suffix was truncated. Entries that were read before a truncation may be stale. */
   truncations = 0
@@ -47,19 +45,19 @@ export class GroupIndex {
     return this.#runs.bytes
   }
 
-  /** The first record with live entries in the oldest file that has any. */
+  /** The first record with live entries in the oldest file that holds live entries of this group. */
   get oldestRun(): EntryRun | undefined {
     return this.#runs.oldest
   }
 
-  /** The first inclusive range of indexes above the checkpoint that no record holds. */
+  /** The first range of indexes (inclusive) above the checkpoint whose entries are missing from the journal. */
   get firstGap(): { readonly from: number; readonly to: number } | undefined {
     return this.#runs.firstGap(this.firstIndex, this.#lastIndex)
   }
 
   /**
-   * The hard state for a record that supersedes older ones, with the commit index raised to the checkpoint. Recovery from an older
-   * checkpoint then detects that entries are missing, instead of assuming that the group never had any.
+   * The hard state to write in a record that supersedes older records. Its commit index is raised to the checkpoint, so that recovery from
+   * an older checkpoint detects that entries are missing, instead of assuming that the group never had any.
    */
   get hardStateToRewrite(): HardState | undefined {
     const { hardState } = this
@@ -98,7 +96,7 @@ export class GroupIndex {
       .filter((run, i, all) => run.term !== all[i - 1]?.term)
   }
 
-  /** Discards all entries. Used when a record is lost or unusable, which disconnects the entries before it from those after it. */
+  /** Discards all entries. Used when a record is lost or unusable, because the earlier entries then no longer connect to the later ones. */
   discardEntries(): void {
     this.#runs.clear()
     this.#terms = []

@@ -15,8 +15,8 @@ import type { RecordAddress } from './run-list.js'
 
 /**
  * Rebuilds the group indexes by replaying records in write order, and detects groups that have lost a record. A lost record in the middle
- * breaks the checksum chain, and leaves a gap if it held entries above the checkpoint. The loss of a group's newest record, which holds its
- * hard state, is detected because a later manifest still lists it.
+ * breaks the checksum chain, and leaves a gap if it held entries above the checkpoint. The loss of a group's newest record, which holds the
+ * hard state, is detected because a later manifest still lists that record.
  */
 export class GroupRecovery {
   readonly groups = new Map<number, GroupIndex>()
@@ -47,8 +47,8 @@ export class GroupRecovery {
     if (!hasEntries(header.kind)) return
     const { hardState, firstIndex, count, terms } = summarizeEntries(record)
     group.hardState = hardState
-    // This record's commit index covers the checkpoint, so the log matched the checkpoint when the record was written. Drop any earlier
-    // entries that conflict with it.
+    // This record's commit index covers the checkpoint, so the log matched the checkpoint when the record was written. Drop any previously
+    // replayed entries that conflict with the checkpoint.
     if (hardState.commit >= group.firstIndex - 1) group.dropConflicting()
     if (header.kind === RecordKind.entries) group.append(firstIndex, count, terms, address)
     else {
@@ -125,7 +125,7 @@ export class GroupRecovery {
   }
 }
 
-/** Either the records with these entries were lost, or they were dropped for a checkpoint that is newer than the current one. */
+/** Entries are missing if their records were lost, or if they were dropped after a newer checkpoint than the state store now has. */
 function missingEntriesMessage(first: number, last: number): string {
   return `entries ${first} to ${last} are missing, and the state store does not contain them`
 }

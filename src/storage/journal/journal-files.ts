@@ -5,7 +5,7 @@ import { SpareFiles } from './spare-files.js'
 
 const NAME = /^(\d{10})\.journal$/
 const CORRUPT_NAME = /^\d{10}\.journal\.damaged$/
-/** A file that was not preallocated is limited to this fraction of the normal size, so that a preallocated one soon takes over. */
+/** A file that was not preallocated is limited to this fraction of the normal size, so that a preallocated file soon replaces it. */
 const GROWING_FILE_FRACTION = 1 / 16
 const GROWING_FILE_BYTES_MIN = 1024 * 1024
 
@@ -17,7 +17,7 @@ export class JournalFile {
   allocatedTo: number
   /** Whether recovery found corruption in this file. Such a file is set aside for analysis instead of being recycled. */
   isCorrupt = false
-  /** Size on disk, excluding the zeros that were written ahead. */
+  /** Size on disk, excluding the zero fill after the last record. */
   bytes = 0
 
   constructor(
@@ -71,10 +71,7 @@ export class JournalFiles {
     return bytes
   }
 
-  /**
-   * Durably creates file `serial`, from a spare if there is one, for subsequent writes. Throws StorageFullError only if nothing has
-   * changed.
-   */
+  /** Durably creates file `serial` for subsequent writes, reusing a spare file if possible. On StorageFullError, nothing has changed. */
   async activate(serial: number): Promise<JournalFile> {
     const { directory, fileBytes } = this.options
     const path = join(directory, `${String(serial).padStart(10, '0')}.journal`)

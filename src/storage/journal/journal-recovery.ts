@@ -19,7 +19,7 @@ export interface RecoveredJournal {
   /** Whether the last file has its end marker, which means that the journal was closed cleanly. */
   readonly hasEndMarker: boolean
   readonly lastWrite: WriteAddress
-  /** The identity from the newest file that has one, or 0 if none does. */
+  /** The journal identity recorded in the newest file that has an identity record, or 0 if there is no such file. */
   readonly identity: number
 }
 
@@ -28,9 +28,9 @@ const NO_WRITE: WriteAddress = { serial: 0, offset: 0 }
 const FIRST_READ_BYTES = 1024 * 1024
 
 /**
- * Replays all journal files at startup. Invalid bytes that no later write follows are a torn write and are discarded. This is safe because
- * every acknowledged write was fsynced before the next one started. Invalid bytes that precede a later write are corruption, and every
- * group that lost a record there must not be started.
+ * Replays all journal files at startup. Invalid bytes after the last valid write are a torn write and are discarded. This is safe because
+ * every acknowledged write was fsynced before the next one started. Invalid bytes that precede a later write are corruption, and a group
+ * that lost a record there must not be started.
  */
 export class JournalRecovery {
   readonly #groups: GroupRecovery
@@ -114,7 +114,7 @@ export class JournalRecovery {
     const { write } = header
     const isNewWrite = !isSame(write, this.#lastWrite)
     if (header.kind === RecordKind.manifest) this.#manifest(found.bytes, path)
-    // This write's manifest is lost, and with it the information about earlier records.
+    // This write's manifest is lost, so the earlier records cannot be checked against it.
     else if (isNewWrite) this.#groups.suspectAll()
     this.#lastWrite = write
     if (header.kind === RecordKind.manifest) return

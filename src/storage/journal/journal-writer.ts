@@ -119,7 +119,7 @@ export class JournalWriter {
     await this.write([])
   }
 
-  /** Creates the reserve file. After the disk has been full, does so only once the free space is twice the size of the reserve. */
+  /** Creates the reserve file. If the disk was full, does nothing until the free space is at least twice the size of the reserve. */
   async createReserve(): Promise<void> {
     const { fs, directory, reserveBytes } = this.options
     if (this.isFull && (await fs.freeBytes(directory)) < reserveBytes * 2) return
@@ -129,7 +129,7 @@ export class JournalWriter {
     } catch (error) {
       if (!(error instanceof StorageFullError)) throw error
       this.isFull = true
-      // Make do with the remaining free space: a starting node has to write a little before it can serve reads.
+      // Use whatever free space remains, because a starting node has to write a few records before it can serve reads.
       this.#reserveLeft = Math.min(reserveBytes, await fs.freeBytes(directory))
     }
   }

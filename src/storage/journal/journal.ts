@@ -155,7 +155,7 @@ export class Journal implements LogStorage {
     const index = group === undefined ? undefined : this.#groups.get(group)
     const last = await this.#betweenWrites(async () => index?.lastIndex ?? 0)
     let firstClean: number | undefined
-    // Live entries can be carried forward at any time, so no file is known to be clean until they have been dropped.
+    // Live entries can be copied to a new file at any time, so no file is known to be free of them until they have been dropped.
     const rollOverToCleanFile = async () => {
       const isPresent = index !== undefined && index === this.#groups.get(group!)
       if (firstClean !== undefined || (isPresent && index.holdsUpTo(last))) return
@@ -257,7 +257,7 @@ export class Journal implements LogStorage {
   }
 
   async #runMaintenance(): Promise<void> {
-    // A checkpoint drops the prefixes of all groups in one tick. Wait for the last of them before checking the files.
+    // A checkpoint drops the prefixes of all groups in one tick. Wait until every group is done before checking the files.
     await Promise.resolve()
     if (this.#writer.failure !== undefined) return
     if (this.#writer.isFull) await this.#writer.createReserve()
@@ -285,9 +285,7 @@ export class Journal implements LogStorage {
     }
   }
 
-  /**
-   * Finds batches that follow a gap left by a rejected batch. They must not be written, because recovery would treat the gap as corruption.
-   */
+  /** Finds batches that would leave a gap because an earlier batch was rejected. Recovery would treat such a gap as corruption. */
   #findGaps(batches: readonly PendingBatch[]): ReadonlyMap<PendingBatch, Error> {
     const gaps = new Map<PendingBatch, Error>()
     const lastIndexes = new Map<number, number>()
@@ -339,7 +337,7 @@ export class Journal implements LogStorage {
       )
   }
 
-  /** Handles failures to recreate the reserve or retire old files, which the next run retries. Write errors go to the callers instead. */
+  /** Handles a failure to recreate the reserve file or retire old files. The next run retries. Write errors go to the callers instead. */
   #onMaintenanceError(error: unknown): void {
     this.#retirement.isDue = true
     if (this.#writer.failure !== undefined) return

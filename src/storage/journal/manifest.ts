@@ -11,7 +11,7 @@ export interface ManifestItem {
 
 /**
  * The first record of each write. It lists the records that must precede this write, so that recovery can tell which groups lost a record
- * to corruption, even if they have written nothing since.
+ * to corruption, even if those groups have written nothing since.
  */
 export interface Manifest {
   readonly format: number

@@ -22,7 +22,7 @@ const HARD_STATE_BYTES = 18
 const ENTRIES_HEADER_BYTES = HARD_STATE_BYTES + 10
 const ENTRY_HEADER_BYTES = 11
 const INDEX_BYTES = 6
-/** A group number that is never assigned. Needed because older versions attribute a record of an unknown kind to its group. */
+/** A group number that is never assigned. Older versions attribute a record of unknown kind to the group in its header. */
 const NO_GROUP = 2 ** 32 - 1
 const NO_ENTRIES: readonly LogEntry[] = []
 const NO_BYTES = Buffer.alloc(0)
@@ -62,8 +62,8 @@ export class JournalRecord {
   }
 
   /**
-   * Creates a record for entries that are carried forward. An `entries` record truncates the log after its last entry, so entries that stop
-   * short of `lastIndex` need a `copy` record. That has the same layout, followed by `u48 lastIndex`, and leaves later entries intact.
+   * Creates a record for entries that are carried forward. An `entries` record truncates the log after its last entry, so entries that end
+   * before `lastIndex` need a `copy` record instead. It has the same layout plus a trailing `u48 lastIndex`, and keeps later entries.
    */
   static carried(
     group: number,
@@ -201,8 +201,8 @@ export function summarizeEntries(record: Buffer): EntriesSummary {
 }
 
 /**
- * Returns a record's entries from `from` to `to` (inclusive) as views, limited to `bytesMax` bytes of data, but at least one if there is
- * any.
+ * Returns zero-copy views of a record's entries from `from` to `to` (inclusive). The result is limited to `bytesMax` bytes of data, but
+ * always includes the first entry in the range.
  */
 export function decodeEntries(record: Buffer, from: number, to: number, bytesMax: number): LogEntry[] {
   const at = HEADER_BYTES

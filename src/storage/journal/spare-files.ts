@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import { StorageFullError } from '../storage-errors.js'
 import type { JournalOptions } from './journal-options.js'
 
-/** The dot avoids collisions with client-chosen names, which cannot contain one. Older versions used a dash. */
+/** The dot avoids collisions with client-chosen names, which cannot contain dots. Older versions used a dash. */
 const NAME = /^spare[-.](\d+)$/
 const ZEROS = Buffer.alloc(1024 * 1024)
-/** Maximum number of spare files. Any others are removed. */
+/** Maximum number of spare files. Surplus files are removed. */
 const SPARES_MAX = 2
 
 /**
@@ -83,9 +83,7 @@ export class SpareFiles {
     await this.#preallocation
   }
 
-  /**
-   * An interrupted preallocation leaves a file too short, and a file that was stretched by a very large entry would waste space forever.
-   */
+  /** Rejects short files, left by an interrupted preallocation, and files enlarged by a huge entry, which would waste space forever. */
   #isReusable(size: number): boolean {
     const { fileBytes } = this.options
     return size >= fileBytes && size <= fileBytes * 2 && this.#ready.length < SPARES_MAX
@@ -93,14 +91,14 @@ export class SpareFiles {
 
   async #preallocate(): Promise<void> {
     const { fs, directory, fileBytes } = this.options
-    // Events and state may share this disk, and repeated attempts would keep it full for them.
+    // Event segments and the state store may share this disk, and repeated attempts would leave no space for them.
     if ((await fs.freeBytes(directory)) < fileBytes * 2) return
     const path = this.#nextPath()
     const file = await fs.open(path, 'create')
     try {
       for (let at = 0; at < fileBytes && !this.#closed; at += ZEROS.length) {
         await file.write([ZEROS.subarray(0, Math.min(ZEROS.length, fileBytes - at))], at)
-        // Fsync in steps, so that an append never finds a long queue at the disk.
+        // Fsync after each chunk, so that an append never has to wait for a large backlog of unflushed data.
         await file.sync()
       }
     } catch (error) {

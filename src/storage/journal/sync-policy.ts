@@ -10,11 +10,9 @@ export interface QuickSyncOptions {
   readonly afterSends: () => Promise<void>
 }
 
-/** One or two disk blocks. A larger write means that the event loop has other work to do while the thread pool waits for the disk. */
+/** Largest write to fsync inline: one or two disk blocks. Larger writes indicate load, so the event loop has other work to do. */
 const QUICK_BYTES_MAX = 4 * 1024
-/**
- * Cooldown after a slow inline fsync, as a multiple of its duration. This limits the time for which slow fsyncs block the event loop to 2%.
- */
+/** Cooldown after a slow inline fsync, as a multiple of its duration. Slow fsyncs thus block the event loop at most 2% of the time. */
 const COOLDOWN_FACTOR = 50
 const COOLDOWN_MS_MAX = 60_000
 

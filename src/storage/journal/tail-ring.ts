@@ -68,7 +68,7 @@ export class TailRing {
     return low > this.#oldest ? this.#writes[low - 1] : undefined
   }
 
-  /** Evicts the writes that overlap this range of the ring. They are always the oldest ones. */
+  /** Evicts the writes that overlap this range of the ring, which are always the oldest writes. */
   #evict(from: number, to: number): void {
     while (this.#oldest < this.#writes.length) {
       const { at, length } = this.#writes[this.#oldest]!

@@ -20,7 +20,7 @@ interface EncodedRecord {
   readonly length: number
 }
 
-/** With at most this many groups, every manifest lists them all, so that corruption can be attributed precisely. */
+/** Up to this many groups, every manifest lists all groups, so that recovery can tell exactly which groups a corruption affects. */
 const ALWAYS_COMPLETE_GROUPS = 16
 const COMPLETE_EVERY_BYTES = 64 * 1024
 
@@ -126,7 +126,7 @@ export class ManifestWriter {
   }
 }
 
-/** Larger records are rare, so each gets a temporary buffer of its own. */
+/** Records larger than this are rare, so each gets its own temporary buffer. */
 const SCRATCH_BYTES_MAX = 1024 * 1024
 
 /**

@@ -31,10 +31,7 @@ import { EventTail } from './write/event-tail.js'
 import { SegmentWriter } from './write/segment-writer.js'
 
 export interface EventSegmentsOptions extends SegmentFilesOptions {
-  /**
-   * Maximum segment size, at most 2 GiB. A record that would exceed it starts a new segment, and an oversized record gets a segment of its
-   * own.
-   */
+  /** Maximum segment size, at most 2 GiB. A record that does not fit starts a new segment. An oversized record gets its own segment. */
   readonly segmentBytesMax: number
   /** Size of the in-memory tail of recent records. Unwritten records and the newest block stay in memory regardless of this limit. */
   readonly tailBytesMax: number
@@ -55,7 +52,7 @@ export interface EventSegmentsStats {
 
 const LENGTH_MAX = 2 ** 31 - 1
 
-/** Stores the committed transactions of one context in token order, in segment files of which only the newest is appended to. */
+/** Stores the committed transactions of one context in segment files, in token order. Appends go to the newest (active) segment. */
 export class EventSegments {
   readonly retention: SegmentRetention
   readonly versions: SegmentVersions
@@ -114,9 +111,9 @@ export class EventSegments {
   }
 
   /**
-   * Opens the segments and truncates them to the checkpoint. Visits the remaining records of the active segment, except those in the known
-   * extents. Without a checkpoint, nothing in the files was ever confirmed as durable, so they are removed. Throws, and changes nothing, if
-   * the active segment is corrupt below the checkpoint or the known extents do not match the file.
+   * Opens the segments and truncates them to the checkpoint. Visits the active segment's remaining records, except those in `extents`.
+   * Without a checkpoint, nothing was ever confirmed as durable, so the files are removed. Throws, and changes nothing, if the active
+   * segment is corrupt below the checkpoint or `extents` does not match the file.
    */
   static async open(
     options: EventSegmentsOptions,
@@ -129,7 +126,7 @@ export class EventSegments {
       'the segment size must be positive and at most 2 GiB'
     )
     const tail = new EventTail(checkpoint?.segment ?? 0)
-    // The newest block must be in the tail unless it is complete, which it is once it has BLOCK_BYTES.
+    // An incomplete last block must be in the tail. It is shorter than BLOCK_BYTES, so load at least that much.
     const tailAt = (checkpoint?.length ?? 0) - Math.max(tailBytesMax, BLOCK_BYTES)
     const extents = options.extents ?? []
     const visitFrom = extents.at(-1)?.nextToken ?? 0
@@ -218,10 +215,7 @@ export class EventSegments {
     this.#roll()
   }
 
-  /**
-   * Returns the complete extents of the active segment, in order. A sealed segment needs none, because its footer has the whole block
-   * index.
-   */
+  /** Returns the complete extents of the active segment, in order. Sealed segments need no extents: their footer has the block index. */
   activeExtents(): readonly SegmentExtent[] {
     return this.#list.active.extents
   }
@@ -231,7 +225,7 @@ export class EventSegments {
     return this.#writer.flush()
   }
 
-  /** Returns the current end of the segments. A checkpoint may store it once `sync` has made it durable. */
+  /** Returns the current end position of the segments. A checkpoint may record this position once `sync` has made it durable. */
   checkpointPosition(): SegmentCheckpoint {
     const { firstToken, dataLength, nextToken, chain } = this.#list.active
     return { segment: firstToken, length: dataLength, nextToken, recordsCrc: chain.value }
@@ -255,7 +249,7 @@ export class EventSegments {
 
   /**
    * Returns the events whose frames start at the ascending offsets `positions[from]` to `positions[to - 1]`, in the segment that contains
-   * `token`. With `bytesMax`, returns only the leading events that fit, which may be none.
+   * `token`. With `bytesMax`, stops before the first event that does not fit, so the result may be empty.
    */
   eventsAt(
     token: number,

@@ -33,14 +33,14 @@ export interface OfflineSegment extends SegmentSummary {
 }
 
 /**
- * Inspects, verifies and repairs the event files in a directory without opening them as a store, which would truncate them to a checkpoint.
+ * Inspects, verifies and repairs the event files in a directory. Unlike `EventSegments.open`, it does not truncate them to a checkpoint.
  */
 export class OfflineSegments {
   constructor(private readonly location: SegmentDirectory) {}
 
   /**
-   * Fsyncs the data beyond the checkpoint and returns a summary of each file, in token order. `expected` lists what the sealed files should
-   * contain, where known, and takes precedence over a file that is missing, corrupt or outdated. Any other file with a corrupt footer is
+   * Fsyncs the data beyond the checkpoint and returns a summary of each file, in token order. `expected` holds the known summaries of
+   * sealed files. If such a file is missing, corrupt or outdated, its expected summary is returned. Any other file with a corrupt footer is
    * omitted.
    */
   async describe(
@@ -48,7 +48,7 @@ export class OfflineSegments {
     expected: readonly ManifestEntry[] = []
   ): Promise<OfflineSegment[]> {
     const later = await findUncheckpointedTransactions(this.location, checkpoint, () => {})
-    // The checkpoint's segment may have gained nothing but its footer since the checkpoint.
+    // Include the checkpoint's own segment even if it has no new records, because its footer may have been written since.
     const unsynced = (await this.#firstTokens()).filter(token => token >= checkpoint.segment)
     for (const segment of unsynced) await this.#withFile(segment, file => file.sync(), 'write')
     const { segment, length, nextToken, recordsCrc = 0 } = later?.end ?? checkpoint
@@ -94,7 +94,7 @@ export class OfflineSegments {
   }
 
   /**
-   * Rebuilds the files that are corrupt or missing. Throws StorageCorruptionError unless every event is intact in the files or in a source.
+   * Rebuilds corrupt or missing files. Throws StorageCorruptionError if neither the files nor `sources` have an intact copy of an event.
    */
   async repair(
     summaries: readonly OfflineSegment[],

@@ -8,10 +8,7 @@ import { EXTENT_BYTES, type SegmentExtent } from './format/segment-extent.js'
 import type { Corruption, SegmentDirectory, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
-/**
- * Maximum number of reads of an offloaded segment that are retried after corrupt data. Later ones fail, but still rotate to the next
- * member.
- */
+/** How many reads of an offloaded segment are retried after corrupt data. Further reads fail, but still rotate to the next member. */
 const CORRUPT_READ_RETRIES_MAX = 16
 /** Temporary name of a stub or a fetched segment until it is complete. */
 export const REPLACEMENT_FILE = 'segment.replacement'
@@ -45,7 +42,7 @@ export class Segment {
   replacement: Promise<void> | undefined
   /** Set while the file is known to be corrupt. */
   corruption: Corruption | undefined
-  /** Incremented when the file is patched or replaces its stub, which invalidates any running check. */
+  /** Incremented when the file is patched or a stub is replaced by the full file. Invalidates any running check. */
   fileChanges = 0
   /** Resolves when the latest patch has finished. */
   patched: Promise<unknown> | undefined
@@ -139,7 +136,7 @@ export class Segment {
     await this.replacement
   }
 
-  /** Rotates to the next member if the last one returned corrupt data. Returns whether the read should be retried immediately. */
+  /** Rotates to the next member if the last read returned corrupt data. Returns whether the read should be retried immediately. */
   skipCorruptReplica(error: unknown): boolean {
     if (!this.isOffloaded || !(error instanceof StorageCorruptionError)) return false
     this.nextReplica = this.lastReplica + 1

@@ -131,8 +131,8 @@ export interface CorruptRegion {
 export interface Corruption {
   readonly reason: string
   /**
-   * Whether the file is the expected segment. Valid event checksums do not prove that, because an older version has them too. Clients get
-   * no events from the file unless this is `proven`, and a `foreign` file is not even used for repairs.
+   * Whether the file is the expected segment. Valid event checksums do not prove that, because an older version also has valid checksums.
+   * Events are served to clients only from a `proven` file. A `foreign` file is not even used for repairs.
    */
   readonly identity: 'proven' | 'unproven' | 'foreign'
   /** The events that cannot be read from this file. */
@@ -164,8 +164,8 @@ export const RECORDS_BYTES_MAX = 256 * 1024
 export interface RecordSource {
   /**
    * Set if the files do not belong to a replica, and so may contain a different history or erased content. A `spare` source is used only if
-   * a checksum can verify the result. A `named` source, which an operator has specified, is always tried, and is rejected if a checksum
-   * contradicts it.
+   * a checksum can verify the result. A `named` source was specified by an operator. It is always tried, and is rejected if a checksum does
+   * not match.
    */
   readonly origin?: 'spare' | 'named' | undefined
   /** Returns at most `length` bytes, starting `offset` bytes into the record whose first event has this token. */
@@ -181,7 +181,7 @@ export interface LostFrames {
   /** Byte range of the events in the file, including their frame headers. */
   readonly position: number
   readonly length: number
-  /** Timestamp of their record, or of the previous record if that is lost too. It is 0 if there is none. */
+  /** Timestamp of the events' record, or of the previous record if the header is lost too. 0 if there is no previous record. */
   readonly storedAtMs: number
   /** Translates an original position, as stored in an index, to the current one. */
   readonly currentPositionOf: (original: number) => number

@@ -4,7 +4,7 @@ import type { SeededRandom } from './seeded-random.js'
 
 type Change = readonly [key: Buffer, value: Buffer | undefined]
 
-/** An in-memory store that simulates crashes, in which it may lose any of the batches written after the last fsynced one. */
+/** An in-memory store that simulates crashes. A crash may lose batches that were written after the last fsync. */
 export class CrashingKeyValueStore implements KeyValueStore {
   readonly info = { engine: 'in-memory with simulated crashes', persistent: true }
   #current = new MemoryKeyValueStore()
@@ -12,9 +12,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
   #synced = 0
   #crashes = 0
 
-  /**
-   * Returns a handle for one run of a simulated process. Its timers may outlive the next crash, but anything they write after it is lost.
-   */
+  /** Returns a handle for one run of a simulated process. The process's timers may outlive a crash, but their later writes are lost. */
   attach(): KeyValueStore {
     const crashes = this.#crashes
     return {

@@ -216,11 +216,11 @@ export class FaultyFileSystem implements FileSystem {
 
   async syncDirectory(path: string): Promise<boolean> {
     this.#step('syncDirectory', path)
-    // Empty directories do not exist in this model, so they count as removed, and an fsync of the parent makes that durable.
+    // Empty directories do not exist in this model, so they are treated as removed. An fsync of the parent makes the removal durable.
     const isGone = (directory: string) =>
       dirname(directory) === path && this.#pathsBelow(directory).length === 0
     const due = new Set<DirectoryChange>()
-    // A durable rename includes the creation of its source, which could otherwise bring the file back under its old name.
+    // When a rename becomes durable, so must the creation of its source. Otherwise the file could reappear under its old name.
     const sources = new Set<string>()
     for (const change of this.#unsynced.toReversed()) {
       const target = change.kind === 'rename' ? change.to : change.path

@@ -16,7 +16,7 @@ export interface StoreUnderTest {
   reopen?(): KeyValueStore
   /** Whether opening a second store over the same data fails while this one is open. */
   readonly isExclusive?: boolean
-  /** Whether the store rejects the reuse of a batch, fails open iterators when it is closed, and returns buffers that it does not share. */
+  /** Whether the store rejects the reuse of a batch, fails open iterators on close, and returns copies rather than its own buffers. */
   readonly refusesMisuse?: boolean
   remove(): Promise<void>
 }

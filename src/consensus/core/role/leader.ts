@@ -171,7 +171,7 @@ function resumeAfterAcknowledge(raft: Raft, from: number, index: number): void {
 function handleHeartbeatResponse(raft: Raft, { from, readSequence }: Message, progress: Progress): void {
   progress.recentActive = true
   progress.paused = false
-  // This append also recovers from lost ones: the peer rejects it if there is a gap.
+  // This append also detects lost appends: the peer rejects it if there is a gap.
   if (progress.match < raft.log.lastIndex || progress.state === ProgressState.probe) sendAppend(raft, from)
   confirmReads(raft, from, readSequence)
 }

@@ -43,7 +43,7 @@ export class AppliedState {
     return this.deps.replica.applied.index
   }
 
-  /** How long committed entries have been waiting without any of them being applied. */
+  /** How long the applied index has not advanced although committed entries are waiting. */
   get idleMs(): number {
     return this.#checkedMs - this.#movedMs
   }
@@ -92,12 +92,12 @@ export class AppliedState {
     configured(before, entry.index)
   }
 
-  /** Passes a configuration entry that an installed state already covers to the core, which may still need it. */
+  /** Passes a configuration entry to the core only. An installed state already covers the entry, but the core may still need it. */
   passConfiguration(entry: Entry): void {
     this.deps.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
   }
 
-  /** Moves the replica to the position of a state received from another node. The entries that it covers are not applied again. */
+  /** Moves the replica to the position of a state received from another node. Entries that the state covers are not applied again. */
   installed(position: GroupPosition): void {
     const { replica, machine } = this.deps
     const { index, term, membership, stateDigest } = position

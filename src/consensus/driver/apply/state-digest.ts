@@ -10,8 +10,8 @@ export interface IndexedDigest extends StateDigestValue {
  * A running checksum over the effects of the applied entries (`StateMachine.stateDigest`). Identical logs produce identical values, unless
  * `apply` is nondeterministic or a replica's state is corrupt.
  *
- * If a replica's checkpoint was written by an older release and has no digest, the checksum starts at that checkpoint. It is then not
- * comparable with the leader's, so the replica adopts the leader's value once. This avoids a log entry to agree on a starting index.
+ * If a replica's checkpoint was written by an older release and has no digest, the checksum starts at that checkpoint and cannot be
+ * compared with the leader's. The replica then adopts the leader's value once, so members need no log entry to agree on a starting index.
  */
 export class StateDigest {
   /** The index at which a mismatch with the leader was first detected. Undefined if the last comparison matched, or none was made. */
@@ -43,7 +43,7 @@ export class StateDigest {
     this.differsAt = undefined
   }
 
-  /** Folds an entry's effect into the digest. Call it for every entry, in order, with undefined if the state machine did not see it. */
+  /** Adds an entry's effect to the digest. Call it for every entry, in order. `effect` is undefined if the state machine was not called. */
   applied(index: Index, effect: number | undefined): void {
     // Each step is a bijection, so a difference persists no matter how many identical entries follow.
     if (effect !== undefined) this.#value = (Math.imul(this.#value, 0x9e3779b1) + effect) | 0
@@ -57,7 +57,7 @@ export class StateDigest {
   /** Compares with the leader's digest, either now or once its index is applied. A digest for an earlier index is ignored. */
   expect(leaderDigest: IndexedDigest): void {
     if (leaderDigest.index === this.#index) this.#compare(leaderDigest)
-    // Keep the older expectation, or a lagging replica would never reach one.
+    // Keep the pending digest. If each newer digest replaced it, a lagging replica would never reach the index to compare at.
     else if (leaderDigest.index > this.#index) this.#expected ??= leaderDigest
   }
 

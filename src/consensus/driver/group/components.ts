@@ -125,7 +125,7 @@ export function createComponents(
   const reads = new ReadBarriers(id, limits.readsMax, random)
   const reader = new Reader({ replica, reads, peers, timing, ticks, now })
 
-  // The path of an entry, in reverse order.
+  // The components through which an entry passes, in reverse order.
   const state = new AppliedState({
     replica,
     machine,

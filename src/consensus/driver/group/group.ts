@@ -69,7 +69,7 @@ export class Group {
     metadataProposer.proposeFeatureVersion()
     metadataProposer.proposeDiskIdentities()
     if (better !== undefined) leadership.startTransfer(better)
-    // This leader would reject every append, even though other members may have free space.
+    // A leader that is low on disk space would reject every append, even though other members may have free space.
     else if (this.#machine.isLowOnDiskSpace === true) leadership.transferIfQuorumRemains()
   }
 

@@ -107,9 +107,7 @@ export class Replica {
     return { index, term, membership, ...history.summary(index), stateDigest: stateDigest.current }
   }
 
-  /**
-   * Returns the term of an entry, even a compacted one. Returns undefined if the index is beyond the log or the term is no longer known.
-   */
+  /** Returns the term of an entry, even after compaction. Returns undefined if the index is beyond the log or the term is unknown. */
   termAt(index: Index): Term | undefined {
     const term = this.core.raft.log.term(index)
     return term ?? (index <= this.applied.index ? this.history.appliedTermAt(index) : undefined)
@@ -151,9 +149,7 @@ export class Replica {
     return () => this.#watchers.delete(watcher)
   }
 
-  /**
-   * Resolves with true once the condition holds, rechecking it after every change. Resolves with false on timeout, or if the group stops.
-   */
+  /** Resolves to true once the condition holds, rechecking after every change. Resolves to false on timeout or if the group stops. */
   waitUntil(withinMs: number, condition: () => boolean): Promise<boolean> {
     if (condition()) return Promise.resolve(true)
     return new Promise(resolve => {
@@ -201,7 +197,7 @@ export class Replica {
     if (this.failure === undefined) this.deps.failed(failure)
   }
 
-  /** A mismatch is only reported, because two members cannot determine which of them is wrong. */
+  /** A mismatch is logged but does not stop the replica, because two members cannot determine which of them is wrong. */
   #stateCompared(index: Index, isEqual: boolean): void {
     const { metrics, logger } = this.deps
     metrics.digestComparisons++
@@ -217,7 +213,7 @@ export class Replica {
 
 /**
  * Biases a random number in [0, 1) so that the members with the highest priority usually campaign first. Their election timeout falls in
- * the first third of the range, and the others' in the remainder. Priority never affects how a member votes.
+ * the first third of the range, and other members' timeouts fall in the rest. Priority never affects how a member votes.
  */
 function biasByPriority(random: number, membership: Membership): number {
   const own = memberById(membership, membership.self)?.priority ?? 0

@@ -99,7 +99,7 @@ export class Stepper implements StepTask {
   #tickCore(core: RaftCore): void {
     const { raft } = core
     core.tick()
-    // A voter campaigns when its leader goes silent. Other members must forget the leader here, or they would wait for it forever.
+    // A voter campaigns when its leader goes silent. A non-voter cannot, so it must forget the leader or it would wait forever.
     const isSilent = raft.electionElapsed >= this.deps.ticks.electionTicksMax
     if (isSilent && !raft.isPromotable && this.deps.replica.hasLeader) core.forgetLeader()
   }

@@ -38,7 +38,7 @@ export interface ForkGuardDeps {
  */
 export class ForkGuard {
   #blockedElection: Fork | undefined
-  /** The members whose fork this leader has already logged. */
+  /** The forked members that this leader has already logged an error about. */
   readonly #logged = new Set<MemberId>()
 
   constructor(private readonly deps: ForkGuardDeps) {}
@@ -53,7 +53,7 @@ export class ForkGuard {
   }
 
   /**
-   * Checks a peer's message, and returns true if it must not reach the core. Stops the replica if it cannot follow the leader's history.
+   * Checks a peer's message, and returns true if the core must not see it. Stops the replica if its history conflicts with the leader's.
    */
   intercept(message: Message): boolean {
     const isCurrent = message.term >= this.deps.replica.core.raft.term
@@ -104,7 +104,7 @@ export class ForkGuard {
       replica.failOnFork(this.#fork('diverged', leader, head))
   }
 
-  /** The core only compares terms, and does not check entries at or below its commit index at all. */
+  /** Needed because the core compares only terms, and does not check entries at or below its commit index at all. */
   #interceptAppend(append: Message): boolean {
     const { from, term, index, logTerm, entries, commit } = append
     if (!this.#contradicts(index, logTerm, readLogDigest(append)) && !this.#contradictsEntries(append))
@@ -113,7 +113,7 @@ export class ForkGuard {
     return true
   }
 
-  /** Compares the entries that this log already has. In steady state there are none. */
+  /** Compares the append's entries with those that this log already has at the same indexes. In steady state there is no overlap. */
   #contradictsEntries(append: Message): boolean {
     const { core, history } = this.deps.replica
     const { lastIndex } = core.raft.log
@@ -129,7 +129,7 @@ export class ForkGuard {
     return false
   }
 
-  /** A member that has committed beyond an append acknowledges its commit index. Only the leader can detect that it lacks that entry. */
+  /** If a member has committed beyond an append, it acknowledges its commit index instead. The leader checks that it has that entry. */
   #interceptAcknowledgement(response: Message): boolean {
     const { replica, sender, peers, logger } = this.deps
     const { from, term, index, logTerm, reject } = response
@@ -149,8 +149,8 @@ export class ForkGuard {
   }
 
   /**
-   * Checks that this member still has an entry that it acknowledged, such as the one at a heartbeat's commit index. The leader relies on
-   * that entry, and would never resend it.
+   * Checks that this member still has an entry that it has acknowledged, such as the entry at a heartbeat's commit index. The leader
+   * assumes that the member has stored this entry, and would never resend it.
    */
   #interceptRollback(message: Message, index: Index, term: Term | undefined): boolean {
     const { replica } = this.deps
@@ -179,14 +179,14 @@ export class ForkGuard {
     const { voteCommit, voteCommitTerm: term } = vote
     const sample = readTermSample(vote)
     if (sample === undefined) return false
-    // If the sender has not committed the entry, this log may legitimately have one from a different term at that index.
+    // If the sender has not committed the sampled entry, this log may legitimately have an entry from another term at that index.
     const isComparable = sample.index <= voteCommit || this.deps.replica.termAt(sample.index) === term
     return isComparable && this.#contradicts(sample.index, term, sample.digest)
   }
 
   /**
-   * Returns whether this log conflicts with an entry that is committed or in the current leader's log. Such an entry may overwrite an
-   * uncommitted entry from another term, but never a committed one (Raft §5.4), and the same index and term imply identical logs (§5.3).
+   * Returns whether this log conflicts with a peer's entry that is committed or in the current leader's log. That entry may replace only an
+   * uncommitted entry from another term (Raft §5.4). If the index and term are equal, the logs must be identical up to there (§5.3).
    */
   #contradicts(index: Index, term: Term | undefined, digest: number | undefined): boolean {
     const { replica } = this.deps

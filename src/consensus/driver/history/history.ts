@@ -4,7 +4,7 @@ import type { GroupPosition, TermStart } from '../../ports.js'
 
 /** Number of recent terms whose first entries are remembered after log compaction. */
 export const TERMS_MAX = 16
-/** Digests remembered per term. One is not enough, because the leader's empty entry and metadata updates can match across histories. */
+/** Digests retained per term. The first few entries (the leader's empty entry, metadata updates) may be equal in different histories. */
 const DIGESTS_PER_TERM = 4
 const TERM_START_FIELDS = 2
 
@@ -25,7 +25,7 @@ export function findTerm({ terms = [] }: Pick<GroupPosition, 'terms'>, index: In
  * an entry by its index and term, but that pair can be reused after a disk is rolled back (docs/adr/0027-history-identity.md).
  */
 export class History {
-  /** Signed, so that V8 stores them unboxed. Empty if the group has no chain because its checkpoint has no digest. */
+  /** Stored as signed integers, which V8 does not box. Empty if the group has no digest chain because its checkpoint has no digest. */
   #digests: number[] = []
   /** The index of `#digests[0]`. */
   #first: Index = 0
@@ -34,7 +34,7 @@ export class History {
   /** The terms of the applied entries. The array is shared with positions, so it is replaced instead of modified. */
   #terms: readonly TermStart[] = []
 
-  /** `recentMax` is the number of digests before the applied entry to retain and store in checkpoints. */
+  /** `recentMax` is the number of digests preceding the last applied entry that are retained and stored in checkpoints. */
   constructor(
     position: GroupPosition,
     private readonly recentMax = 0
@@ -87,7 +87,7 @@ export class History {
     if (digest !== undefined) this.#terms = this.#terms.with(-1, [...newest, digest])
   }
 
-  /** Discards the digests before `index`, except for the last `recentMax`, after the log has been compacted. */
+  /** Discards the digests before `index`, except for the last `recentMax` of them. Called after the log has been compacted. */
   compact(index: Index): void {
     const count = Math.min(index - this.recentMax - this.#first, this.#digests.length - 1)
     if (count <= 0) return
@@ -105,7 +105,7 @@ export class History {
     return start?.[TERM_START_FIELDS + index - start[1]]
   }
 
-  /** Returns the last index in a term whose digest survives compaction once applied, or undefined if no entry of the term is applied. */
+  /** Returns the last index of a term whose digest is retained after compaction, or undefined if no entry of the term is applied yet. */
   lastRememberedIn(term: Term): Index | undefined {
     const first = this.#terms.findLast(([other]) => other === term)?.[1]
     return first === undefined ? undefined : Math.min(first + DIGESTS_PER_TERM - 1, this.#lastIndex)

@@ -7,7 +7,7 @@ import type { PreferredLeader } from './preferred-leader.js'
 
 /** Number of groups that a node may lead beyond its fair share. With a lower limit, leadership would move back and forth. */
 const EXCESS_MAX = 2
-/** The fraction of its excess groups that a node transfers per check. It always transfers at least one. */
+/** The fraction of its excess groups whose leadership a node transfers per check. At least one group is always transferred. */
 const EXCESS_FRACTION = 1 / 4
 
 export interface BalancedGroup {
@@ -60,8 +60,8 @@ export class LeaderBalancer {
 }
 
 /**
- * Returns the possible transfers for a group. A target must be an active voter with a working disk that is not far behind. Its priority
- * must not be lower than this node's, or it would transfer leadership straight back.
+ * Returns the possible transfers for a group. A target must be an active voter that has a working disk and is not far behind. Its priority
+ * must be at least as high as this node's, or it would transfer leadership straight back.
  */
 function findTransfers(group: BalancedGroup, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica

@@ -67,7 +67,7 @@ export class Leadership {
       })
   }
 
-  /** Starts a transfer only if the other members form a quorum. A group that needs this node's vote would lose its leader and its reads. */
+  /** Starts a transfer only if the other members form a quorum. Otherwise the group would be left without a leader to serve reads. */
   transferIfQuorumRemains(): void {
     const { replica } = this.deps
     if (replica.failure === undefined && replica.isLeader && this.#hasQuorumWithoutSelf())
@@ -106,7 +106,7 @@ export class Leadership {
     return candidates[0]
   }
 
-  /** Returns whether the other members can elect a leader and commit entries without this one. */
+  /** Returns whether the other members can elect a leader and commit entries without this node. */
   #hasQuorumWithoutSelf(): boolean {
     const { replica, peers } = this.deps
     const { self } = replica.membership

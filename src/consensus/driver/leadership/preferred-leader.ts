@@ -11,8 +11,8 @@ export interface PreferredLeaderDeps {
 }
 
 /**
- * Moves leadership to a member with a higher priority once it has kept up for `preferAfterMs`. A cooldown applies after recent leader
- * changes, because a flapping member would otherwise take over every time it came back.
+ * Moves leadership to a higher-priority member once that member has kept up with the log for `preferAfterMs`. A cooldown applies after
+ * recent leader changes, because a flapping member would otherwise take over every time it came back.
  */
 export class PreferredLeader {
   #candidate: string | undefined
@@ -24,10 +24,7 @@ export class PreferredLeader {
 
   constructor(private readonly deps: PreferredLeaderDeps) {}
 
-  /**
-   * Returns the node to transfer leadership to now, if any. Must be called periodically on every member, so that each one tracks leader
-   * changes.
-   */
+  /** Returns the node that should take over leadership now, if any. Call it periodically on followers too, to track leader changes. */
   find(nowMs: number): string | undefined {
     const { replica, timing } = this.deps
     this.#noteLeader(replica.core.raft.leader, nowMs)
@@ -57,7 +54,7 @@ export class PreferredLeader {
     this.#ledSinceMs = nowMs
   }
 
-  /** Under load no member has the latest entry, so a member counts as caught up if it has what was committed at the previous check. */
+  /** Under load no follower has the latest entry, so a member is caught up once it has reached the previous check's commit index. */
   #betterMember(committedBefore: Index): string | undefined {
     const { replica, peers } = this.deps
     const { tracker } = replica.core.raft

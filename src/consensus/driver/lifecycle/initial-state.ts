@@ -33,7 +33,7 @@ export interface InitialState {
   readonly hardState: HardState
   /** For a new group: the configuration entries that add its initial members. They are not in the log yet. */
   readonly bootstrapEntries: readonly Entry[]
-  /** The entries above the position, if they all fit in the cache. The space stays reserved until the group starts. */
+  /** The entries above the position, if they all fit in the cache. Their cache space stays reserved until the group starts. */
   readonly cachedEntries: readonly Entry[]
   /** The configuration entries in the log above the position. */
   readonly confEntries: readonly Entry[]
@@ -84,7 +84,7 @@ export async function loadInitialState(
 }
 
 /**
- * Starts a digest chain for a log without one: an empty log, or one whose checkpoint is from release 0.1.0 or was rebuilt from event files.
+ * Starts a digest chain if the log has none, because it is empty or its checkpoint is from release 0.1.0 or was rebuilt from event files.
  * Starting mid-log is only safe in a single-member group, because other members could choose a different starting point.
  */
 function withDigest(position: GroupPosition): GroupPosition {
@@ -93,7 +93,7 @@ function withDigest(position: GroupPosition): GroupPosition {
   return index === 0 || (digest === undefined && isAlone) ? { ...position, digest: 0 } : position
 }
 
-/** Creates the state of a group without entries. This node either bootstraps it, alone or with others, or waits to be added by a leader. */
+/** Creates the state of a group with an empty log. This node either is an initial member, or waits for a leader to add it. */
 function newGroup(
   group: number,
   position: GroupPosition,

@@ -49,7 +49,7 @@ export class RecoveredLog {
 
   /**
    * Returns whether the group at this position has no other members, in which case no other node relies on lost log entries. A group
-   * without entries is assumed to be like this node's other groups.
+   * without entries is assumed to be single-member if all groups running on this node are.
    */
   isSingleMember({ index, membership }: GroupPosition): boolean {
     if (membership !== undefined) return hasOneMember(membership)
@@ -59,7 +59,7 @@ export class RecoveredLog {
     return others.length > 0 && others.every(hasOneMember)
   }
 
-  /** Returns whether the group has a state with other members but no hard state in the log, meaning that this member has lost its votes. */
+  /** Returns whether this member has lost its votes: its checkpoint lists other members, but its log has no hard state. */
   isLost(group: number, { term, membership }: GroupPosition): boolean {
     const isShared = membership?.members.some(({ id }) => id !== membership.self) ?? false
     return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
@@ -70,14 +70,14 @@ export class RecoveredLog {
     return this.log.recreateGroup(group)
   }
 
-  /** Restarts a lost log after the state at this position. Only safe for a member with a new id, which has never voted. */
+  /** Starts a new log at this position after the old log was lost. Only safe for a member with a new id, which has never voted. */
   resumeAt(group: number, { index, term }: GroupPosition): Promise<void> {
     return this.log.append([{ group, entries: [], hardState: { term, vote: 0, commit: index } }])
   }
 
   /**
-   * Persists `index` as committed, because the state machine's files show that it was applied. The stored commit index lags, and a leader
-   * with a forked history could overwrite the entries above it. Does nothing if the disk is full, which must not prevent startup.
+   * Persists `index` as committed, because the state machine's files show that it was applied. The stored commit index may be lower, and a
+   * leader with a forked history could overwrite the entries in between. A full disk is ignored, because it must not prevent startup.
    */
   async markCommitted(group: number, index: Index): Promise<void> {
     const stored = this.log.hardState(group)

@@ -36,8 +36,8 @@ export async function drainAndCloseGroups(groups: readonly Group[], deps: Shutdo
 }
 
 /**
- * Waits up to `closeTimeoutMs` for pending work to complete. A member that commits by itself keeps waiting as long as its disk is not full,
- * because no other node can finish its work. A member that depends on an active backup does not, as the backup may never return.
+ * Waits up to `closeTimeoutMs` for pending work. A member that commits by itself keeps waiting unless its disk is full, because no other
+ * node can finish its work. A member that depends on an active backup gives up at the timeout, because the backup may never return.
  */
 async function drain(group: Group, { writer, timing }: ShutdownDeps): Promise<void> {
   const { replica, pending, gate } = group.components

@@ -6,9 +6,9 @@ import type { Group } from '../group/group.js'
 /**
  * Starts a group, and resolves once all entries known to be committed are applied.
  *
- * A sole voter campaigns first, because committing an entry in its own term commits all earlier ones. It does not wait for that commit if
- * it depends on active backups, which may need a state transfer that this node can only send after startup. In a group with other voters,
- * startup does not wait for a full disk, since the others serve clients. A state machine that must never roll back still replays its log.
+ * A sole voter campaigns first, because committing an entry in its own term commits all earlier entries. If that commit depends on active
+ * backups, startup does not wait for it: the backups may need a state transfer, which this node can only send after startup. If the group
+ * has other voters to serve clients, a full disk does not delay startup. With `needsDurableCommit`, the log is still replayed first.
  */
 export function startGroup(
   group: Group,
@@ -18,7 +18,7 @@ export function startGroup(
   const { replica, gate, appender } = group.components
   const { raft } = replica.core
   const { committed, lastIndex } = raft.log
-  // Entries that arrive from now on must not delay startup, because under load they never stop coming.
+  // Entries that arrive from now on must not delay startup, because under load there are always more.
   const isFollowing = () => !replica.isSoleVoter && log.lastIndex(group.id) >= lastIndex
   // A sole initial member is not a voter until it has applied its first entry.
   const isAlone = () => {

@@ -56,8 +56,8 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * Handles a storage append request. A change to the commit index alone is not written, because the next entries include the full hard
-   * state. Responses without a write of their own still wait for the earlier writes that they depend on.
+   * Handles a storage append request. A change to the commit index alone is not written, because the next write includes the full hard
+   * state. Even if the request needs no write, its responses still wait for the earlier writes that they depend on.
    */
   store(append: Message): void {
     const { replica, writer, view, disks, stateSender, inbox } = this.deps
@@ -101,7 +101,7 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * Queues entries to apply. A follower finishes its write first, because the leader is waiting for it and few callers wait for the apply.
+   * Queues entries to apply. A follower completes its write first, because the leader waits for the write, and few callers for the apply.
    */
   applyAfterWrite(batch: Message): void {
     const { replica, applier } = this.deps

@@ -3,8 +3,8 @@ import type { Replica } from '../group/replica.js'
 type Waiter = Pick<Replica, 'wake'>
 
 /**
- * The groups whose proposals did not all fit in the current log batch. Groups that got nothing into it go first in the next batch, so that
- * a busy group cannot starve the others.
+ * The groups whose proposals did not all fit in the current log batch. Groups with no proposal in the current batch go first in the next
+ * batch, so that a busy group cannot starve the others.
  */
 export class BatchWaiters {
   readonly #unserved = new Set<Waiter>()

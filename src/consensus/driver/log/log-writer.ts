@@ -40,8 +40,8 @@ export interface LogWriterOptions {
 }
 
 /**
- * Group commit for the entries of all groups: while one batch is being fsynced, the next one fills up. A response waits for the batch
- * containing the entries or vote that it acknowledges, even if it has no write of its own.
+ * Group commit for the entries of all groups: while one batch is being fsynced, the next batch fills up. A response is held until the
+ * entries or vote that it acknowledges are durable, even if they belong to an earlier write.
  */
 export class LogWriter {
   #full: Error | undefined
@@ -113,7 +113,7 @@ export class LogWriter {
     this.#writing?.writes.delete(group)
   }
 
-  /** Retries the batch that failed on a full disk. If its groups are gone, the next write reveals whether there is free space again. */
+  /** Retries the batch that failed on a full disk. If all its groups have stopped, the next write tests for free space instead. */
   retry(): void {
     this.#isHeld = false
     if (this.#filling.writes.size === 0) this.#full = undefined
@@ -154,7 +154,7 @@ export class LogWriter {
     this.options.ended()
   }
 
-  /** Requeues a failed batch ahead of the writes added since. None of it reached the disk, and none of its responses were sent. */
+  /** Requeues a failed batch ahead of the writes added since. No part of the batch was stored, and none of its responses were sent. */
   #requeue(batch: Batch, error: Error): void {
     const later = this.#filling
     this.#filling = batch

@@ -18,7 +18,7 @@ export interface CommitGateDeps {
 export interface GateRelaxation {
   readonly required: number
   readonly untilMs: number
-  /** The unresponsive backups being removed, if any. The relaxation ends before `untilMs` once they have all left the gate. */
+  /** The unresponsive backups being removed, if any. The relaxation ends early once they have all been removed from the gate. */
   readonly dead?: readonly MemberId[]
 }
 

@@ -86,7 +86,7 @@ export class MembershipChange {
 
   /**
    * A leader never removes or demotes itself. The remaining voters might not learn that the change is committed, and would still need the
-   * former leader's vote, which it would deny because its log is longer. No node could then be elected.
+   * former leader's vote. The former leader would deny that vote because its log is longer, so no node could be elected.
    */
   async #transferLeadership({ departing }: ChangePlan): Promise<never> {
     const { replica, peers, leadership } = this.deps
@@ -107,7 +107,7 @@ export class MembershipChange {
     const isOver = () => !replica.isLeader || (!isConfChangePending(replica.core) && raft.hasCommittedInTerm)
     const isOverSoon = () => replica.waitUntil(timing.transferTimeoutMs, isOver)
     let isUsable = await isOverSoon()
-    // The previous change may be waiting for a dead backup that this one removes. A new leader only now knows which members are dead.
+    // The previous change may be blocked by a dead backup that this change removes. A new leader needs the wait to detect dead members.
     if (!isUsable && gate.relaxForDead(plan.departing)) isUsable = await isOverSoon()
     if (!replica.isLeader) throw peers.notLeader()
     if (isUsable) return
@@ -153,8 +153,8 @@ export class MembershipChange {
   }
 
   /**
-   * Waits for a member to catch up in rounds, each of which replicates the entries that existed when it began. The member is caught up once
-   * a round takes less than an election timeout (dissertation §4.2.1).
+   * Waits for a member to catch up in rounds. Each round replicates the entries that existed at its start. The member is caught up once a
+   * round takes less than an election timeout (dissertation §4.2.1).
    */
   async #catchUp(id: MemberId): Promise<void> {
     const { replica, replicationRoundsMax, timing, now } = this.deps

@@ -19,12 +19,12 @@ export interface ChangePlan {
   /** The members that must catch up before they count towards commits. */
   readonly mustCatchUp: readonly MemberId[]
   /**
-   * An intermediate step that only demotes the departing members. It is needed if the remaining primaries are not a quorum of the current
-   * ones.
+   * An intermediate step that only demotes the departing members. It is needed if the remaining primaries do not form a quorum in the
+   * current configuration.
    *
-   * The commit index is only stored with the next entry. A member that restarts without it still has the old configuration, and needs votes
-   * from the old quorum. The final step is that next entry, so no member is removed, and the change is not reported as complete, until the
-   * remaining members can hold an election by themselves.
+   * The commit index is only stored with the next entry. A member that restarts before then reverts to the old configuration, and needs
+   * votes from the old quorum. The final step supplies that next entry. As a result, members are removed, and the change is reported as
+   * complete, only once the remaining members can hold an election by themselves.
    */
   readonly demoted: Membership | undefined
   readonly final: Membership
@@ -70,7 +70,7 @@ function planDemotion(before: Membership, after: readonly Member[]): Membership 
   const roleAfter = ({ id }: Member) => after.find(member => member.id === id)?.role
   if (voters.filter(voter => roleAfter(voter) === 'PRIMARY').length * 2 > voters.length) return undefined
   const leaving = before.members.filter(member => roleAfter(member) === undefined)
-  // A node can only have one member at a time, so a replacement on the same node is added in the final step.
+  // A node can host only one member of a group at a time, so a replacement member on the same node is added in the final step.
   const others = after.filter(({ node }) => !leaving.some(member => member.node === node))
   const learners = leaving.map(member =>
     countsForCommit(member) ? { ...member, role: LEARNER_ROLE } : member

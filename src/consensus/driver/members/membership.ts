@@ -15,10 +15,7 @@ import {
 } from '../../core/index.js'
 import type { Member, Membership } from '../../ports.js'
 
-/**
- * The members and group metadata that take effect with a configuration change, stored as JSON in its context. See `Membership` for the
- * fields.
- */
+/** The members and group metadata that a configuration change sets, stored as JSON in its `context`. See `Membership` for the fields. */
 export interface MembershipTable {
   readonly members: readonly Member[]
   readonly removed?: readonly MemberId[]
@@ -114,8 +111,8 @@ export function withGate(membership: Membership): Membership {
 }
 
 /**
- * Returns the active backups that are learners. A joint configuration keeps the previous gate, minus any removed members, which will never
- * acknowledge another entry.
+ * Returns the active backups that are learners. A joint configuration keeps the previous gate, but without removed members, because they
+ * will never acknowledge another entry.
  */
 function computeGate(
   conf: ConfState,
@@ -154,7 +151,7 @@ export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
   return kind !== EntryKind.normal
 }
 
-/** Returns a node's most recent member id according to these configuration entries, or undefined if it appears in none. */
+/** Returns a node's most recent member id in these configuration entries, or undefined if no entry lists the node. */
 export function findMemberId(entries: readonly Entry[], node: string): MemberId | undefined {
   let found: MemberId | undefined
   for (const { data } of entries) {

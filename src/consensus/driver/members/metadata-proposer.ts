@@ -19,8 +19,8 @@ export class MetadataProposer {
   constructor(private readonly deps: MetadataProposerDeps) {}
 
   /**
-   * Proposes a higher feature version once every member has reported that it supports it, so that members never apply an entry differently
-   * during a rolling upgrade.
+   * Proposes a higher feature version once every member has reported support for that version. This ensures that all members apply each
+   * entry in the same way during a rolling upgrade.
    */
   proposeFeatureVersion(): void {
     const { replica, machine, peers, logger } = this.deps
@@ -47,13 +47,13 @@ export class MetadataProposer {
   }
 
   /**
-   * Proposes a higher purge floor, up to which primaries may delete old events because the secondaries have them. Setting it through the
-   * log makes all primaries delete the same events. Whatever a secondary has applied is durable there, in its log or its state.
+   * Proposes a higher purge floor: the index up to which primaries may delete old events, because the secondaries have them. It is set
+   * through the log, so that all primaries delete the same events. Entries that a secondary has applied are durable on that secondary.
    */
   proposePurgeFloor(): void {
     const { replica } = this.deps
     const floor = this.#appliedBySecondaries()
-    // The floor must be above the last configuration entry. Otherwise each entry that raises it would trigger another one.
+    // The floor must be above the last configuration entry. Otherwise each entry that raises the floor would trigger another raise.
     const hasAdvanced = floor > replica.core.raft.confIndex && floor > (replica.membership.purgeFloor ?? 0)
     if (hasAdvanced) this.#propose({ purgeFloor: floor })
   }

@@ -24,7 +24,7 @@ const LEARNED_MAX = 64
 
 /** This node's view of the other members of a group: their node names, their health, and which of them is the leader. */
 export class Peers {
-  /** Node names of members that are not in the table yet. A new member needs them to respond when the leader first contacts it. */
+  /** Node names of members that are not in the membership yet. A new member needs the leader's name to respond to its first message. */
   readonly #learned = new Map<MemberId, string>()
   readonly #reports = new Map<MemberId, PeerReport>()
 
@@ -91,7 +91,7 @@ export class Peers {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
   }
 
-  /** Returns the index up to which no active member needs entries from this node, capped at `indexMax`. */
+  /** Returns the index up to which every active member has stored the log, capped at `indexMax`. A follower returns `indexMax`. */
   storedByActive(indexMax: Index): Index {
     const { isLeader, core, membership } = this.deps.replica
     if (!isLeader) return indexMax

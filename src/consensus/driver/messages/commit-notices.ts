@@ -6,8 +6,8 @@ import type { ConsensusMetrics } from '../metrics.js'
 type Committer = Pick<Replica, 'core' | 'isLeader' | 'withCore'>
 
 /**
- * Sends deferred commit notices. A leader defers announcing the commit of a single entry, because the next append carries it for free. If
- * no append follows, a separate message is sent. One timer serves all groups, so this takes at most twice the delay.
+ * Sends deferred commit notices. A leader defers announcing the commit of a single entry, because the next append includes the commit
+ * index. If no append follows, a separate message is sent. All groups share one timer, so a notice may wait up to twice `delayMs`.
  */
 export class CommitNotices {
   #due = new Map<Committer, Index>()

@@ -114,7 +114,7 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
   }
 }
 
-/** Attaches the digest of an early entry in the term. The receiver may have compacted `voteCommit`, but remembers how each term began. */
+/** Attaches the digest of an early entry in the term. The receiver may have compacted `voteCommit`, but retains such early digests. */
 function attachTermSample(vote: Message, log: IdentifiedLog): void {
   let index = log.history.lastRememberedIn(vote.voteCommitTerm)
   if (index === undefined) return

@@ -29,7 +29,7 @@ export class InboundRouter implements TransportReceiver {
     this.liveness.recordContact(node)
     for (const { group, message } of messages) {
       const target = this.groups.get(group)?.components
-      // A message with a different id is addressed to an earlier member on this node.
+      // A message for a different member id was meant for a former member on this node.
       if (target === undefined || message.to !== target.replica.membership.self) {
         if (!this.observed.handle(node, group, message)) this.metrics.misdirectedMessages++
         continue

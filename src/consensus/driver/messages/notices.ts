@@ -24,7 +24,7 @@ export interface NoticesDeps {
 /** Interval for resending members notices, in case one was lost or a node started later. */
 const REPEAT_MS = 10_000
 
-/** Exchanges notices with members that the log does not reach: those that were removed, have lost their disk, or have no log. */
+/** Exchanges notices with members that log replication does not reach, because they were removed, lost their disk, or have no log. */
 export class MembershipNotices {
   #nextMs = 0
 
@@ -59,7 +59,7 @@ export class MembershipNotices {
     return true
   }
 
-  /** On the leader, notifies the members that the entry at `index` removed. They receive no more entries, and would campaign forever. */
+  /** On the leader, notifies the members removed at `index`. They receive no more entries, and would otherwise campaign forever. */
   notifyRemoved(before: Membership, index: Index): void {
     const { isLeader, membership } = this.deps.replica
     if (!isLeader) return
@@ -86,7 +86,7 @@ export class MembershipNotices {
     if (nowMs < this.#nextMs) return
     this.#nextMs = nowMs + REPEAT_MS
     this.sendMembers()
-    // Wake the loop so that it sends the notice. If the leader has no Raft peers, nothing else would.
+    // Wake the loop so that it sends the notice. If the leader has no Raft peers, nothing else wakes the loop.
     this.deps.replica.wake()
   }
 

@@ -16,8 +16,8 @@ export interface ObservedGroup {
 }
 
 /**
- * The groups in which this node is a member without a log. It neither stores entries nor votes, and is only notified of the leader and the
- * members.
+ * The groups in which this node is a member without a log. In these groups the node neither stores entries nor votes, and is only notified
+ * of the leader and the members.
  */
 export class ObservedGroups {
   readonly #groups = new Map<number, ObservedGroup>()

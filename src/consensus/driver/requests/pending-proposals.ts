@@ -24,7 +24,7 @@ export class PendingProposals {
   waiting: Proposal[] = []
   #inLog: Proposal[] = []
   #head = 0
-  /** Proposals whose indexes this node has reused in a later term as leader. Another member's log may still contain them. */
+  /** Proposals whose log entries this node overwrote after becoming leader again. Another member's log may still contain them. */
   #overwritten: Proposal[] = []
 
   constructor(
@@ -57,8 +57,8 @@ export class PendingProposals {
   }
 
   /**
-   * Settles the proposal at `index` after that entry has been applied. If the terms differ, another leader's entry has overwritten it, and
-   * the proposal is rejected with `NotStoredError`.
+   * Settles the proposal at `index` after that entry has been applied. If the terms differ, another leader's entry has overwritten the
+   * proposal, which is then rejected with `NotStoredError`.
    */
   applied(index: Index, term: Term, result: unknown): void {
     const settle = (proposal: Proposal) => {

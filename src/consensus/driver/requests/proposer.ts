@@ -75,7 +75,7 @@ export class Proposer {
     if (remaining > 0 && writer.fillingBytes > 0) batchWaiters.wait(replica, remaining < waitingBefore)
   }
 
-  /** Rejects proposals that have timed out waiting for a result or a leader. A leader that commits by itself never expires them. */
+  /** Rejects proposals that have timed out waiting for a result or a leader. There is no timeout on a leader that commits by itself. */
   expire(nowMs: number): void {
     const { replica, pending, peers, gate, timing } = this.deps
     if (pending.count === 0) return
@@ -83,7 +83,7 @@ export class Proposer {
     if (!replica.isLeader) pending.expireWaiting(nowMs - timing.waitForLeaderMs, () => peers.notLeader())
   }
 
-  /** Returns how many proposals fit within the batch size and uncommitted size limits. If both are unused, the first one always fits. */
+  /** Returns how many proposals fit within the batch and uncommitted size limits. If nothing is pending, the first proposal always fits. */
   #countThatFits(): number {
     const { replica, pending, writer, limits } = this.deps
     const { uncommittedBytes, options } = replica.core.raft

@@ -59,7 +59,7 @@ export class ReadBarriers {
     if (!this.isRequestDue) return
     const waiters = this.#waiting
     this.#waiting = []
-    // Start at a random id, so that a late response to a request from before a restart is not mistaken for the response to a new one.
+    // Start at a random id, so that a late response to a request sent before a restart cannot match a new request.
     const context = (this.#lastContext ?? Math.floor(this.random() * FIRST_CONTEXT_MAX)) + 1
     this.#lastContext = context
     const error = core.readIndex(context)
@@ -93,7 +93,7 @@ export class ReadBarriers {
     if (inFlight !== undefined && !(isSame && inFlight.term === term)) this.#requeue(inFlight)
   }
 
-  /** Requeues a request sent at or before `beforeMs`, in case it or its response was lost. Returns false if there is none. */
+  /** Requeues the in-flight request if it was sent by `beforeMs`, because it or its response may be lost. Returns whether it did. */
   retryRequest(beforeMs: number): boolean {
     const inFlight = this.#inFlight
     if (inFlight === undefined || inFlight.sentMs > beforeMs) return false

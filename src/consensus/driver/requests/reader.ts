@@ -53,7 +53,7 @@ export class Reader {
     if (replica.hasLeader) return
     const notLeader = () => peers.notLeader()
     if (!isBackup(replica.membership)) reads.expireWaiting(nowMs - waitForLeaderMs, notLeader)
-    // Do not fail earlier than this, because a caller that accepts stale data checks `isLeaderlessBackup` when its barrier fails.
+    // Reject only once `isLeaderlessBackup` is true, because a caller that accepts stale data checks it when the barrier fails.
     else if (this.isLeaderlessBackup) reads.expireWaiting(nowMs, notLeader)
   }
 }

@@ -21,8 +21,8 @@ export interface GroupSchedulerOptions {
 }
 
 /**
- * A run gets one extra time slice for every this many waiting groups. Otherwise a busy process would generate ticks and read heartbeats
- * faster than its groups could handle them, and they would lose their leaders.
+ * Number of waiting groups per extra time slice in a run. Without the extra slices, a busy process would generate ticks and read heartbeats
+ * faster than its groups could handle them, and the groups would lose their leaders.
  */
 const GROUPS_PER_SLICE = 64
 

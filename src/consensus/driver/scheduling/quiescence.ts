@@ -11,9 +11,9 @@ export interface QuiescenceDeps {
 }
 
 /**
- * Quiesces an idle group: it receives only a fraction of the ticks, so it sends fewer heartbeats and waits longer for them. Messages,
- * proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-quiescent-groups.md). The leader sets
- * the quiesce flag in its heartbeats, followers slow down and echo the flag, and then the leader slows down too.
+ * Quiesces an idle group. A quiescent group receives only a fraction of the ticks, so heartbeats are less frequent and timeouts longer.
+ * Messages, proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-quiescent-groups.md). The
+ * leader sets the quiesce flag in its heartbeats, followers slow down and echo the flag, and then the leader slows down too.
  */
 export class Quiescence {
   #isOffered = false
@@ -24,7 +24,7 @@ export class Quiescence {
 
   constructor(private readonly deps: QuiescenceDeps) {}
 
-  /** Whether the group is quiescent. A follower also requires traffic from the leader's node, so that it detects a failure in time. */
+  /** Whether the group is quiescent. A follower wakes up if the leader's node goes silent, so that it detects a failure in time. */
   get isQuiescent(): boolean {
     return this.#isAgreed || this.deps.liveness.isLive(this.#offeredBy)
   }
@@ -65,7 +65,7 @@ export class Quiescence {
     if (this.#offeredBy !== this.deps.peers.leaderNode) this.#offeredBy = undefined
   }
 
-  /** The leader only slows down while a quorum is in contact. It needs every tick to detect a lost member and step down in time. */
+  /** The leader slows down only while in contact with a quorum. Otherwise it needs every tick, to detect quorum loss and step down. */
   #haveAgreed(active: readonly MemberId[]): boolean {
     const { replica, peers, liveness } = this.deps
     const { voters } = replica.core.raft.tracker.config

@@ -26,10 +26,7 @@ export interface StateReceiverDeps {
 /** How long an installation waits for the group's earlier writes to complete. */
 const STORED_WITHIN_MS = 60_000
 
-/**
- * Replaces this node's state with the leader's (Raft §7). The new state is validated when it is offered, and again just before
- * installation.
- */
+/** Replaces this node's state with the leader's (Raft §7). The new state is validated when offered, and again before it is installed. */
 export class StateReceiver {
   constructor(private readonly deps: StateReceiverDeps) {}
 

@@ -64,7 +64,7 @@ export class StateSender {
     return this.#sending.has(peer)
   }
 
-  /** Returns the peer's failure streak, or undefined if there is none or the current transfer has got further than the failed ones. */
+  /** Returns the peer's failure streak, if any. Returns undefined once the current transfer is past the point of the earlier failures. */
   failuresOf(peer: MemberId): FailureStreak | undefined {
     const streak = this.#failures.get(peer)
     return streak === undefined || isPastFailurePoint(streak, this.#sending.get(peer) ?? 0)
@@ -85,7 +85,7 @@ export class StateSender {
     if (term !== undefined) log.dropPrefix(replica.group, { index, term })
   }
 
-  /** Makes newly added members receive a state first, even if the log has all entries (`force-snapshot-on-join`). */
+  /** Makes newly added members receive a state transfer first, even if the log has all entries (`force-snapshot-on-join`). */
   requireForNewMembers(before: Membership): void {
     const { replica, machine, transport, stateOnJoin } = this.deps
     const canTransfer = machine.transfer !== undefined && transport !== undefined
@@ -97,8 +97,8 @@ export class StateSender {
   }
 
   /**
-   * Returns the metadata of a state for the peer. If none is ready, starts opening one and returns undefined; the core retries later. The
-   * state must include the peer as a member, or the peer would reject it, and a new voter without a state can block commits.
+   * Returns the metadata of a state to send to the peer. If no state is ready, starts opening one and returns undefined; the core retries
+   * later. The state must list the peer as a member. Otherwise the peer would reject it, and as a new voter could then block commits.
    */
   offerFor(peer: MemberId): SnapshotMeta | undefined {
     const offer = this.#offers.get(peer)
@@ -211,7 +211,7 @@ export class StateSender {
     this.#sending.delete(peer)
     if (isInstalled) slots.release()
     else {
-      // Hold the slot for a while, or the waiting groups would hit a busy or broken peer back to back.
+      // Hold the slot for a while. Otherwise the waiting groups would contact a busy or failing peer in rapid succession.
       clock.after(RETRY_MS, () => slots.release())
       metrics.snapshotsFailed++
       this.#notBeforeMs.set(peer, now() + RETRY_MS)

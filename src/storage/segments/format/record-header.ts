@@ -75,7 +75,7 @@ export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader 
   }
 }
 
-/** Returns the format number of a header with an unsupported format, for error messages, and otherwise undefined. */
+/** Returns the header's format number if that format is unsupported, and otherwise undefined. Used for error messages. */
 export function unsupportedFormat(bytes: Buffer, offset: number): number | undefined {
   const format = bytes[offset + 1]
   return bytes[offset] === RECORD_KIND && format !== RECORD_FORMAT ? format : undefined

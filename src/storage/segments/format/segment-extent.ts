@@ -4,9 +4,8 @@ import { readU32 } from './event-frames.js'
 import { readU64 } from './record-header.js'
 
 /**
- * Target extent size. An extent ends before the first record that starts at least this many bytes after the start of the extent, so
- * recovery reads little more than this of the active segment. Indexes are stored per extent, so this value must never change for existing
- * data.
+ * Target extent size. An extent ends before the first record that starts at least this many bytes into it. Recovery therefore reads only
+ * about this much of the active segment. Indexes are stored per extent, so this value must never change for existing data.
  */
 export const EXTENT_BYTES = 16 * 1024 * 1024
 

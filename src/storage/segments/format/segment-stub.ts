@@ -7,8 +7,8 @@ import { readU64 } from './record-header.js'
 import { TRAILER_BYTES } from './segment-footer.js'
 
 /**
- * Size of a stub, the file that replaces an offloaded segment under the same name: `"dropped\n", u64 firstToken, u64 nextToken,
- * u32 dataLength, u32 fileLength, u32 checksum over the record headers' checksums, u32 version, u32 stub checksum`. No segment is this short.
+ * Size of a stub, the file that replaces an offloaded segment under the same name. No real segment is this short. The layout is
+ * `"dropped\n", u64 firstToken, u64 nextToken, u32 dataLength, u32 fileLength, u32 recordsCrc, u32 version, u32 stub checksum`.
  */
 export const STUB_BYTES = TRAILER_BYTES
 const MAGIC = 'dropped\n'

@@ -47,8 +47,8 @@ export function verifySection(bytes: Buffer): Buffer | undefined {
 }
 
 /**
- * Like `verifySection`, but corrects a single flipped bit in a section of at most one page, which takes up to 50 ms. The table cannot be
- * derived from the records, and is so small that all replicas may be corrupt in the same page.
+ * Like `verifySection`, but corrects a single flipped bit in a section of at most one page, which takes up to 50 ms. This is worthwhile
+ * because the table cannot be derived from the records, and it has so few pages that the same page may be corrupt on every replica.
  */
 export function verifyOrCorrectSection(bytes: Buffer): Buffer | undefined {
   const content = verifySection(bytes)
@@ -78,7 +78,7 @@ export function findShift(shifts: Buffer, position: number, side: ShiftSide): nu
   return low
 }
 
-/** Translates a position from the side `from` to the other side. Without shifts, the position is unchanged. */
+/** Translates an original position to the current position, or the reverse, depending on `from`. Without shifts, returns it unchanged. */
 export function translatePosition(shifts: Buffer | undefined, position: number, from: ShiftSide): number {
   if (shifts === undefined) return position
   const at = findShift(shifts, position, from) * SHIFT_BYTES
@@ -102,7 +102,7 @@ export class ShiftTableWriter {
     this.#pages.at(-1)!.writeUInt32BE(current, at + ShiftSide.current)
   }
 
-  /** Adds another table's shifts for its byte range `from` to `to`, which starts at `position` in the new file. */
+  /** Adds the shifts of another file for that file's byte range `from` to `to`. The range starts at `position` in the new file. */
   addSlice(shifts: Buffer, from: number, to: number, position: number): void {
     const original =
       position - this.#distance - (shifts.length > 0 ? translatePosition(shifts, from, ShiftSide.current) : 0)

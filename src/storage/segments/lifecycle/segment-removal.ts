@@ -4,8 +4,8 @@ import { parseSegmentFileName, TEMPORARY_FILES } from '../segment.js'
 import type { SegmentDirectory } from '../types.js'
 
 /**
- * Deletes all segments in a directory, and the directory itself if nothing else is in it. The deletion is durable: if a power failure
- * brought files back, the next context to use this directory would mistake them for its own.
+ * Deletes all segments in a directory, and the directory itself if nothing else is in it. The deletion is fsynced, because the next context
+ * to use this directory would mistake any files that reappear after a power failure for its own.
  */
 export async function removeSegments(
   { fs, directory, suffix }: SegmentDirectory,

@@ -64,8 +64,8 @@ export class SegmentRetention {
 
   /**
    * Returns the end token of the leading segments that were all sealed by `instantMs` (milliseconds since the epoch, by the leaders'
-   * clocks). A segment counts as sealed when the next one receives its first record. A stub has no timestamp and may have been offloaded
-   * under a shorter retention time, so it counts as old only if a later file does. The same applies to a corrupt file.
+   * clocks). A segment's seal time is the timestamp of the next segment's first record. Stubs and corrupt files have no usable timestamp,
+   * and a stub may date from a shorter retention time, so they are considered old enough only if a later file is.
    */
   async endOfSegmentsSealedBy(instantMs: number): Promise<number> {
     let end = 0
@@ -111,8 +111,8 @@ export class SegmentRetention {
   }
 
   /**
-   * Replaces the file with a stub. The segment must be covered by a checkpoint. Returns false, and keeps the file, if there is a hold or
-   * `isStillSafe` returns false at the last moment.
+   * Replaces the file with a stub. The segment must be covered by a checkpoint. Returns false, and keeps the file, if a `hold` is active or
+   * `isStillSafe` returns false just before the replacement.
    */
   offload(summary: SegmentSummary, evidence: Justification, isStillSafe: () => boolean): Promise<boolean> {
     return this.runExclusive(async replacement => {
@@ -148,8 +148,8 @@ export class SegmentRetention {
   }
 
   /**
-   * Replaces a stub with the file at `path`, which must be on the same disk. Rejects with StorageCorruptionError, and leaves that file
-   * where it is, unless it is the expected segment.
+   * Replaces a stub with the file at `path`, which must be on the same disk. If that file is not the expected segment, rejects with
+   * StorageCorruptionError and leaves the file in place.
    */
   restoreFrom(summary: SegmentSummary, path: string): Promise<void> {
     return this.runExclusive(async () => {
@@ -202,7 +202,7 @@ export class SegmentRetention {
     await verifySegment(fs, path, summary)
     const segment = this.#require(summary)
     await replaceEventFile(fs, { from: path, path: segment.path }, { kind: 'successor' })
-    // Another node may offload its replica as soon as this one is reported as stored.
+    // Another node may offload its own copy as soon as this node reports the segment as stored.
     await fs.syncDirectory(directory)
     segment.isOffloaded = false
     segment.fileChanges++

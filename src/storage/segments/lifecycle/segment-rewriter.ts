@@ -21,8 +21,8 @@ export interface RewriteOptions {
   /** Path of the new file. It must not exist, and must be on the same disk as the segments. */
   readonly path: string
   /**
-   * Returns the replacement events by token, including at least all with `from` ≤ token < `to`. Called for consecutive ranges. It may throw
-   * to abort the rewrite.
+   * Returns the replacement events by token. The map must include every replacement with `from` ≤ token < `to`, and may include more.
+   * Called for consecutive ranges. It may throw to abort the rewrite.
    */
   replacements(from: number, to: number): Promise<ReadonlyMap<number, Buffer>>
 }
@@ -33,7 +33,7 @@ interface ReadRecord {
   readonly position: number
 }
 
-/** Small, because a concurrent append may have to wait for one chunk in each tick of the event loop that it needs. */
+/** Kept small, because a concurrent append takes several event loop ticks and may wait for one chunk in each tick. */
 const CHUNK_BYTES = 64 * 1024
 /** A larger fsync would delay the journal's fsyncs. */
 const SYNC_BYTES = 1024 * 1024
@@ -50,7 +50,7 @@ export class SegmentRewriter {
   constructor(
     private readonly blocks: BlockReader,
     private readonly old: Segment,
-    /** An empty segment, which describes the new file afterwards. */
+    /** An empty segment, which `write` fills in to describe the new file. */
     private readonly next: Segment
   ) {}
 

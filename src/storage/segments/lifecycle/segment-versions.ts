@@ -64,7 +64,7 @@ export class SegmentVersions {
     await this.#replace(old, this.#createStub(summary), path)
   }
 
-  /** Reads and verifies a segment from other nodes, and visits each record. It may be a different version than the local stub describes. */
+  /** Reads and verifies a segment from other nodes, and visits each record. The remote version may differ from that in the local stub. */
   async scanRemote(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
     const stub = this.#createStub(summary)
     await scanSealed(stub, this.source.blocks, visit).finally(() =>

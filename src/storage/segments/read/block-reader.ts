@@ -71,10 +71,7 @@ export class BlockReader {
     if (count < target.length) throw truncatedError(segment, position + count)
   }
 
-  /**
-   * Synchronous version of `readFully`. Returns false if the caller must fall back to `readFully`, for example because the file is not open
-   * yet.
-   */
+  /** Synchronous version of `readFully`. Returns false if the caller must use `readFully` instead, such as when the file is not open. */
   readFullyNow(segment: Segment, target: Buffer, position: number): boolean {
     if (segment.corruption !== undefined) return false
     let count: number | undefined

@@ -27,7 +27,7 @@ export class OpenFileCache {
     try {
       const file = entry.file ?? (await entry.opening)
       const count = await file.read(target, position)
-      // Copying an older version over an open file leaves the descriptor valid, and would bring erased content back.
+      // The descriptor stays valid if an older version is copied over the open file, and reads would then return erased content.
       if (segment.version > 0) await requireOwnTrailer(segment, file)
       return count
     } finally {

@@ -8,7 +8,7 @@ import type { SegmentBlock } from './segment-block.js'
 
 /** Events that are at most this far apart are fetched in a single read. */
 const GAP_BYTES_MAX = 16 * 1024
-/** How much to read of the last frame in a span, whose length is unknown until it has been read. */
+/** Number of bytes to read for the last frame in a span, because its length is not known in advance. */
 const GUESS_BYTES = 4 * 1024
 const SPAN_BYTES_MAX = 256 * 1024
 /** Limits on the synchronous reads of one call: their number (2–3 µs each from the page cache) and their total size. */
@@ -19,7 +19,7 @@ const BYTES_NOW_MAX = 512 * 1024
 interface Span {
   readonly start: number
   end: number
-  /** The range of result indexes that it covers; `to` is exclusive. */
+  /** The range of result indexes that the span covers; `to` is exclusive. */
   readonly from: number
   to: number
 }
@@ -35,7 +35,7 @@ export class PointReader {
     private readonly tail: EventTail
   ) {}
 
-  /** Returns the events at these ascending positions, or as many of the leading ones as fit in `bytesMax`, which may be none. */
+  /** Returns the events at these ascending positions. Stops before the first event that does not fit in `bytesMax`, even the first. */
   eventsAt(
     segment: Segment,
     positions: readonly number[],
@@ -121,7 +121,7 @@ class SpanReader {
     private spareBytes: number
   ) {}
 
-  /** Reads the spans synchronously. Returns false if the file is not open yet or an event is too large for that. */
+  /** Reads the spans synchronously. Returns false if the file is not open yet or an event is too large for a synchronous read. */
   readNow(spans: readonly Span[]): boolean {
     for (const span of spans) {
       const bytes = Buffer.allocUnsafe(span.end - span.start)

@@ -31,8 +31,8 @@ const ITEMS_PER_FILE = 2 ** 20
 export class ReadCache {
   readonly files: OpenFileCache
   /**
-   * Limits the reads in the thread pool, so that they never delay an fsync of the journal. Each waiting read belongs to a reader that does
-   * nothing else in the meantime, so the number of readers bounds the queue.
+   * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. A reader is blocked while its read is
+   * queued, so the number of readers bounds the queue.
    */
   readonly limiter: Semaphore
   readonly tails: CacheBudget

@@ -153,7 +153,7 @@ class RecordScan implements ScanResult {
   async #yield(): Promise<void> {
     this.#sliceEvents = 0
     this.#sliceBytes = 0
-    // A scan yields only after megabytes of one file, which no simulated run has, so it can do without an injected clock.
+    // No injected clock is needed: a scan yields only after reading megabytes of one file, and simulated runs have no files that large.
     await yieldToEventLoop(systemClock)
   }
 
@@ -173,7 +173,7 @@ class ChunkReader {
 
   /** Returns `carry` followed by the next bytes of the file, at least `bytesMin` in total. */
   async extend(carry: Buffer, bytesMin: number): Promise<Buffer> {
-    // The first chunk needs no headroom. It may be all of a small file, in which case it stays in memory.
+    // The first chunk needs no headroom. If it holds the whole of a small file, it stays in memory and the headroom would be wasted.
     const isFirst = carry.length === 0 && this.#ahead === undefined
     let bytes = isFirst ? await this.#read(bytesMin, 0) : carry
     while (bytes === carry || bytes.length < bytesMin) {
@@ -188,7 +188,7 @@ class ChunkReader {
   #readAhead(): void {
     if (this.#position === this.source.length) return
     const ahead = this.#read(CHUNK_BYTES)
-    // The next `extend` reports the failure. If there is no such call, it must not crash the process as an unhandled rejection.
+    // The next `extend` call reports a failure. If no call follows, the rejection must not go unhandled and crash the process.
     ahead.catch(() => {})
     this.#ahead = ahead
   }

@@ -35,7 +35,7 @@ export class SegmentBlock {
     private readonly corruptRegions: readonly CorruptRegion[]
   ) {}
 
-  /** Verifies every event, and every record that lies entirely within the block, once for all readers. Skips the known corrupt regions. */
+  /** Verifies every event, and every record that lies entirely within the block, so that readers need not. Skips known corrupt regions. */
   static verify(
     location: BlockLocation,
     bytes: Buffer,

@@ -5,8 +5,8 @@ import { isSameSegment } from '../segment-summary.js'
 import type { ManifestEntry, SegmentSummary } from '../types.js'
 
 /**
- * Returns an id for the transaction whose record starts the bytes, or undefined if the header is invalid. The id is the same on all
- * replicas and in all versions of a segment, but differs between histories.
+ * Returns an id for the transaction whose record is at the start of `bytes`, or undefined if the header is invalid. The id is the same on
+ * all replicas and in all versions of a segment, but differs between diverged histories.
  */
 export function decodeTransactionId(bytes: Buffer): string | undefined {
   const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)

@@ -31,8 +31,8 @@ export interface SegmentFilesOptions extends SegmentDirectory {
   /** The token before which all events are deleted, according to the checkpoint. */
   readonly deletedBefore?: number
   /**
-   * The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. For a file
-   * without an entry, its footer is trusted.
+   * The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. If a file has
+   * no entry, recovery trusts the file's footer.
    */
   readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
@@ -106,8 +106,8 @@ export class SegmentRecovery {
   }
 
   /**
-   * Includes segments whose file is missing. A file that starts inside a segment in the manifest belongs to another replica, and is left
-   * alone.
+   * Returns the first tokens of the sealed segments, including segments whose file is missing. An unlisted file whose first token lies
+   * inside a segment in the manifest belongs to another replica, and is ignored.
    */
   #sealedTokens(found: readonly number[]): number[] {
     const { manifest = [], log, directory } = this.options
@@ -158,7 +158,7 @@ export class SegmentRecovery {
       throw corruptSegmentError(segment.path, expected.dataLength, `${detail}; a file is missing or misnamed`)
     }
     segment.adopt(expected)
-    // A stub contains nothing that the manifest lacks, so the next scrub rewrites a corrupt one.
+    // The manifest has everything that a stub contains, so the next scrub can rewrite a corrupt stub.
     segment.isOffloaded = isAccepted ? isStub : size === STUB_BYTES
     if (isAccepted || segment.isOffloaded) return segment
     segment.corruption =

@@ -26,7 +26,7 @@ export interface UncheckpointedTransactions {
   /** The newest record in the files, even if it follows a gap. */
   readonly newest: Pick<RecordHeader, 'logIndex' | 'logTerm' | 'storedAtMs'>
   /**
-   * Set if valid records follow unreadable data: where that data starts. `end` never goes beyond it. `isStub` is true if the file is
+   * The start of unreadable data, if valid records follow that data. `end` never goes beyond this position. `isStub` is true if the file is
    * offloaded rather than corrupt.
    */
   readonly gap?: { readonly path: string; readonly position: number; readonly isStub: boolean }
@@ -37,7 +37,7 @@ const CHUNK_BYTES = 1024 * 1024
 
 /**
  * Finds the transactions that event files contain beyond a checkpoint, without modifying the files. Visits the valid transactions up to the
- * first gap. Returns undefined if there are none; a torn final record does not count.
+ * first gap. Ignores a torn final record. Returns undefined if there are no transactions beyond the checkpoint.
  */
 export async function findUncheckpointedTransactions(
   location: SegmentDirectory,

@@ -12,7 +12,7 @@ export const MISSING_FILE = 'the file is missing'
 /** The `Corruption.reason` for an intact file that is not the expected segment. */
 export const FOREIGN_FILE = 'the file is an older version, or belongs to another segment'
 
-/** Closing the segments has to wait for the current throttle delay, so a large record is reported to the throttle in chunks. */
+/** A large read is reported to the throttle in chunks of this size, because closing the segments has to wait for the current delay. */
 const THROTTLE_BYTES = 64 * 1024
 
 /** Awaited before each read, with the number of bytes to be read. It delays the work, or throws to abort it. */

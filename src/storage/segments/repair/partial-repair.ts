@@ -40,7 +40,7 @@ export async function repairRecords(fs: FileSystem, options: PartialRepairOption
   }
 }
 
-/** Merges the record with its copies from the sources. Returns undefined if some event is corrupt in all of them. */
+/** Merges the record with its copies from the sources. Returns undefined if some event is corrupt in every copy. */
 async function mergeWithSources(own: Buffer, header: RecordHeader, sources: readonly RecordSource[]) {
   const copies = [own]
   for (const source of sources) {

@@ -37,7 +37,7 @@ export class RecordFile {
     return file === undefined ? NOTHING : readUnverified(file, position, length).finally(() => file.close())
   }
 
-  /** Returns the offset of the record that starts with this token, or undefined if there is none or corruption hides it. */
+  /** Returns the offset of the record that starts with this token, or undefined if it does not exist or corruption prevents finding it. */
   async positionOf(token: number): Promise<number | undefined> {
     const { dataLength, nextToken } = this.info
     const from = this.#boundaries.findLast(boundary => boundary.token <= token)!

@@ -123,8 +123,8 @@ export function mergeFrames(
 }
 
 /**
- * Replaces a record's corrupt frames with the corresponding frames from another version of it, from before or after a transformation.
- * Returns undefined unless the result matches the header, so content that a transformation has erased never comes back.
+ * Replaces a record's corrupt frames with the same frames from another version of the record (before or after a transformation). Returns
+ * undefined unless the result matches the header, so content that a transformation has erased is never restored.
  */
 export function repairFromOtherVersion(
   { record, corrupt }: ReturnType<typeof mergeFrames>,
@@ -145,7 +145,7 @@ export function repairFromOtherVersion(
   return isIntactRecord(completed, header) ? completed : undefined
 }
 
-/** A corrupt frame's length may be wrong too, so this searches for a valid frame from which the lengths lead to the end of the record. */
+/** A corrupt frame's length may be wrong too, so this searches for a valid frame that starts a sequence ending exactly with the record. */
 function nextIntactFrame(copies: readonly Buffer[], offset: number, framesLeft: number) {
   const { length } = copies[0]!
   for (let end = offset + FRAME_HEADER_BYTES; end < length && framesLeft > 1; end++) {

@@ -23,8 +23,7 @@ import {
 } from './record-walk.js'
 
 /**
- * The segment to assemble. The result is checked against every field that is present. It gets no footer if `fileLength` equals
- * `dataLength`.
+ * The segment to assemble. The result is checked against every field that is set. If `fileLength` equals `dataLength`, it has no footer.
  */
 export type ExpectedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
 
@@ -35,19 +34,17 @@ export interface AssemblyOptions {
   /** Receives the bytes of the file in order. They are valid only if the assembly succeeds. */
   readonly write: (bytes: Buffer) => Promise<void>
   /**
-   * Returns placeholder frames for events that no source has. Without it, such an event fails the assembly. With it, the records can be
-   * verified against the segment's checksum only if all their headers survive.
+   * Returns placeholder frames for events that no source has. If this option is omitted, a missing event fails the assembly. If it is set,
+   * the records can be verified against the segment's checksum only if all record headers are intact.
    */
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
   /** Used with `fill`. The events before this token are deleted, so a source's files may start here. */
   readonly deletedBefore?: number
-  /**
-   * Used with `fill`. The segments that other members have offloaded. A record must end where each of them ends, or no node could serve it.
-   */
+  /** Used with `fill`. Segments that other members have offloaded. A record must end at the end of each, so that a node can serve it. */
   readonly stubs?: readonly SegmentSummary[]
 }
 
-/** The sources have intact records that do not belong to the expected segment, because one of them has a different version or history. */
+/** The sources have intact records that do not belong to the expected segment, because a source has a different version or history. */
 export class ForeignRecordsError extends StorageCorruptionError {}
 
 interface Candidate {
@@ -70,7 +67,7 @@ export class SegmentAssembler {
   #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
 
   constructor(
-    /** An empty segment, which describes the new file afterwards. */
+    /** An empty segment, which `run` fills in to describe the new file. */
     private readonly next: Segment,
     private readonly options: AssemblyOptions
   ) {
@@ -84,7 +81,7 @@ export class SegmentAssembler {
     const table = expected.version ? await this.#shiftTable() : undefined
     while (next.nextToken < expected.nextToken) await write(await this.#nextRecords())
     const isActive = expected.dataLength !== undefined && expected.dataLength === expected.fileLength
-    // A segment of only placeholders needs no shift table, because they are where the indexes expect them.
+    // A segment of only placeholders needs no shift table, because placeholders are written at the positions that the indexes store.
     if (expected.version && table === undefined && this.#lostEvents < expected.nextToken - expected.segment)
       throw new StorageCorruptionError('no source has an intact shift table for this segment')
     next.version = expected.version ?? 0
@@ -92,8 +89,8 @@ export class SegmentAssembler {
     const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
     if (!isActive) next.seal(footer.length)
     const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = expected
-    // A member that accepted the loss earlier also has different headers, so a mismatch counts only against an operator-specified
-    // directory.
+    // With `fill`, a mismatch is an error only if an operator specified a source directory. Otherwise the different headers may come from a
+    // member that has already replaced the lost events with placeholders.
     const isForeign =
       fill === undefined
         ? recordsCrc !== next.recordsCrc || fileLength !== next.fileLength
@@ -190,8 +187,7 @@ export class SegmentAssembler {
   }
 
   /**
-   * Used when no source has the next record header. Replaces everything up to the next valid header with as few placeholder records as
-   * possible.
+   * Used when no source has the next record header. Replaces the bytes up to the next valid header with the fewest possible placeholders.
    */
   async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
@@ -225,7 +221,7 @@ export class SegmentAssembler {
     return Buffer.concat(records)
   }
 
-  /** Returns the ends of stubs between the next record and `end`, in order. A stub ends `dataLength` bytes after its first record. */
+  /** Returns where offloaded segments end between the next record and `end`, in order. Each ends `dataLength` bytes after its start. */
   async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
     const { nextToken: token, dataLength: position } = this.next
     const { expected, stubs = [] } = this.options
@@ -290,7 +286,7 @@ export async function readUpTo({ source, bytes }: Candidate, token: number, leng
   return chunks.length === 1 ? bytes : Buffer.concat(chunks)
 }
 
-/** Corrects a single flipped bit. A wrong guess would have to match the checksums of the header, its frames and the segment. */
+/** Corrects a single flipped bit. This is safe, because a wrong guess would also have to pass the frame and segment checksums. */
 function correctHeader(head: Buffer, token: number): Buffer | undefined {
   return correctSingleBit(head, guess => decodeHeaderForToken(guess, token) !== undefined)
 }

@@ -79,17 +79,15 @@ export class SegmentIntegrity {
   }
 
   /**
-   * Returns this replica as a source for a repair that the segment's checksum cannot verify. Returns no source for a rewritten segment that
-   * has lost its footer, because it is indistinguishable from its older versions, which may contain erased content.
+   * Returns this replica as a source for a repair that the segment's checksum cannot verify. Returns no source if the segment was rewritten
+   * and has lost its footer, because the file could then be an older version that still contains erased content.
    */
   ownSources(firstToken: number): RecordSource[] {
     const { version = 0, corruption } = this.dependencies.segments.find(firstToken) ?? {}
     return version > 0 && corruption?.identity === 'unproven' ? [] : [this.source]
   }
 
-  /**
-   * Verifies the whole file of the segment that starts with this token, and records the result. A corrupt stub is rewritten immediately.
-   */
+  /** Verifies the whole file of the segment that starts with this token, and records the result. Rewrites a corrupt stub immediately. */
   check(firstToken: number, throttle?: BeforeReadHook): Promise<void> {
     const segment = this.dependencies.segments.find(firstToken)
     return segment === undefined ? Promise.resolve() : this.#running.track(this.#check(segment, throttle))
@@ -97,7 +95,7 @@ export class SegmentIntegrity {
 
   /**
    * Rebuilds a corrupt file from its own intact records and those of other sources. If some events are not available, repairs the records
-   * that it can verify and throws StorageCorruptionError. `summaries` is called only if neither the manifest nor a footer gives the
+   * that can be verified and throws StorageCorruptionError. `summaries` is called only if neither the manifest nor a footer gives the
    * expected content.
    */
   repair(
@@ -124,13 +122,13 @@ export class SegmentIntegrity {
       throw expected === undefined ? error : new UnreadableSegmentError(expected, error)
     }
     const { fileChanges } = segment
-    // The events of this read may be among the intact ones, or may have been repaired by now.
+    // Retry if the segment's state has changed: the requested events may be intact, or may have been repaired by now.
     const hasChanged = () =>
       segment.corruption !== known ||
       segment.fileChanges !== fileChanges ||
       segment.isOffloaded ||
       segment.replacement !== undefined
-    // A running check may already be past the corrupt position.
+    // A running check may already have passed the corrupt position, so wait for it and then start a new check.
     await this.#checks.get(segment)
     if (known === undefined && !hasChanged()) await this.#checkOnce(segment)
     if (hasChanged()) return segment.replacement
@@ -235,7 +233,7 @@ export class SegmentIntegrity {
           )
         )
         await this.dependencies.reopenWriter(segment)
-        // If the file had been removed, it lacks the records that were appended during the patch.
+        // If the file had been removed externally, the recreated file lacks the records that were appended during the patch.
         await this.#check(segment)
         if (segment.corruption !== undefined) throw new Error('the file is still corrupt after the repair')
       }

@@ -20,8 +20,8 @@ const FSYNC_BYTES = 1024 * 1024
 const PATCH_BYTES = 64 * 1024
 
 /**
- * Assembles a segment in a new file, fsyncs it, and verifies it by reading it back. A source with another version of the records spoils the
- * result only if it is tried before one with the right version, so the assembly is retried with each source in first position.
+ * Assembles a segment in a new file, fsyncs it, and verifies it by reading it back. The assembly fails if a source with the wrong version
+ * of the records is tried before a source with the right version, so it is retried with each source in first position.
  */
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
   const { expected, fill, path } = options
@@ -75,8 +75,8 @@ interface Disk {
 }
 
 /**
- * Repairs a file while the segments are not open. `rebuild` must write the new content to the path that it receives; its result is returned
- * once that content is installed. For the active segment, data beyond the checkpoint is preserved.
+ * Repairs a file while the segments are not open. `rebuild` must write the new content to the path that it receives. Returns the result of
+ * `rebuild` once the new content is installed. For the active segment, data beyond the checkpoint is preserved.
  */
 export async function repairOfflineFile<T>(
   disk: Disk,
@@ -100,7 +100,7 @@ export async function repairOfflineFile<T>(
 }
 
 /**
- * Quarantines the file at `path` if it starts with a different transaction than its replacement `from`, because it may be the last copy of
+ * Quarantines the file at `path` if it starts with a different transaction than its replacement `from`. Such a file may be the last copy of
  * another context's or cluster's events. An older version of the same segment is not preserved, because it may contain erased content.
  */
 export async function quarantineIfForeign(

@@ -106,8 +106,8 @@ export class VirtualSegments {
     if (slices === undefined) throw new Error('it does not have the segment')
     const next = new Segment(this.files.fs, '', '', expected.segment, 0)
     const write = async () => this.files.closing?.throwIfAborted()
-    // The same records may have a lower version here, if a transformation changed only their neighbors in the other layout. The records'
-    // checksum proves that they are the right ones, and the shift table comes from the same files.
+    // The local files may have a lower version, if a transformation changed only events that are in the peer's segment but not in these
+    // files. The records' checksum proves that they are the right records, and the shift table comes from the same files.
     const source: RecordSource = {
       records: (...range) => this.files.source.records(...range),
       shifts: range => this.files.source.shifts({ ...range, version: 0 })

@@ -12,7 +12,7 @@ const WRITE_NOW_BYTES_MAX = 64 * 1024
  * would delay the journal's fsyncs.
  */
 export const SYNC_AHEAD_BYTES = 8 * 1024 * 1024
-/** Buffers that average less than this are concatenated first, which is cheaper than passing each one to the kernel. */
+/** If the buffers of a write are smaller than this on average, concatenating them is cheaper than passing each one to the kernel. */
 const GATHER_BYTES_MIN = 4096
 
 interface PendingWrite {
@@ -28,7 +28,7 @@ interface PendingWrite {
  */
 export class SegmentWriter {
   #queue: PendingWrite[] = []
-  /** The write to which new records are added. It is never one that is already in flight. */
+  /** The queued write to which new records are added. Never a write that is already in flight. */
   #collecting: PendingWrite | undefined
   #writing: Promise<void> | undefined
   #next: Promise<void> | undefined
@@ -101,7 +101,7 @@ export class SegmentWriter {
     await Promise.allSettled([this.#syncMutex.idle(), this.#writing, this.#next])
   }
 
-  /** Switches to the file that is now at the segment's path, because the open one may have been removed or replaced externally. */
+  /** Reopens the segment's path for writing, because the currently open file may have been removed or replaced externally. */
   async reopen(segment: Segment): Promise<void> {
     const file = await this.fs.open(segment.path, 'write')
     // Serialized with the fsyncs, which close the files of sealed segments.
@@ -182,7 +182,7 @@ export class SegmentWriter {
     } finally {
       this.#syncs--
     }
-    // An fsync through another descriptor may have consumed the error in the meantime.
+    // The kernel reports a write error only once, and an fsync through another descriptor may have received it in the meantime.
     if (this.#failure !== undefined) throw this.#failure
   }
 
