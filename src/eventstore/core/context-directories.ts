@@ -43,8 +43,8 @@ export class ContextDirectories {
   }
 
   /**
-   * Like `resolve`, but also describes the contents. `hasOtherFiles` is set if the directory holds more than segments and a label. That is
-   * rare, so startup can usually skip the checks for leftover files.
+   * Like `resolve`, but also describes the contents. `hasOtherFiles` is set if the directory holds anything other than segments and a
+   * label. Other files are rare, so startup can usually skip the checks for leftover files.
    */
   async inspect(
     name: string
@@ -74,8 +74,8 @@ export class ContextDirectories {
   }
 
   /**
-   * Reads the labels of the directories whose names pass `filter`. `isPreserved` is set if a directory holds a preserved store. Rejects on
-   * an I/O error, unless `onUnreadable` is given, in which case it is called with the name of that directory.
+   * Reads the labels of the directories whose names pass `filter`. `isPreserved` is set if a directory holds a preserved store. On an I/O
+   * error, calls `onUnreadable` with the name of the directory, or rejects if that callback is absent.
    */
   async readLabels(
     filter: (name: string) => boolean = () => true,
@@ -98,7 +98,7 @@ export class ContextDirectories {
     return labels
   }
 
-  /** Returns the directory that holds a context restored from a backup until the context is created. */
+  /** Returns the directory in which a store that was restored from a backup waits until its context is created. */
   restoreTarget(context: string): string {
     return join(this.options.directory, `${context}.from.backup`)
   }
@@ -107,7 +107,7 @@ export class ContextDirectories {
     return (await this.options.fs.list(path)).some(name => this.#isSegment(name))
   }
 
-  /** A directory with events counts as available, because older releases put contexts in directories that also had other uses. */
+  /** A directory that holds events is always available, because older releases put contexts in directories that also had other uses. */
   async #isAvailable(path: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
     if (

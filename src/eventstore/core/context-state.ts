@@ -71,7 +71,7 @@ export class ContextState implements StateServices {
     const context = new ContextState(options, features, events, manifest)
     try {
       await manifest.update(context.segments).catch((error: unknown) => {
-        // The entries will be written by the next startup, repair or transformation.
+        // If the disk is full, the manifest entries are written by the next startup, repair or transformation.
         if (!(error instanceof StorageFullError)) throw error
       })
       await context.#openFeatures(features.savedFeatures(checkpoint))
@@ -82,7 +82,7 @@ export class ContextState implements StateServices {
     return context
   }
 
-  /** Whether the disk is full and too many events are unwritten. A leader must then reject appends. */
+  /** Whether the disk is full and too many applied events are still waiting to be written. A leader must then reject appends. */
   get isBehind(): boolean {
     return this.#flush.isBehind
   }

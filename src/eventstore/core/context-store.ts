@@ -19,7 +19,7 @@ import { throwIfRefused, toReadError, toWriteError } from './storage-error.js'
 const FEATURE_VERSION_WAIT_MS = 5000
 const FEATURE_VERSION_POLL_MS = 50
 
-/** The client-facing API of one context, independent of the transport. It reads events by token; everything else belongs to a feature. */
+/** The transport-independent client API of one context. It implements reads by token; all other operations belong to features. */
 export class ContextStore implements ApiServices {
   readonly name: string
   readonly options: ContextOptions
@@ -142,7 +142,7 @@ export class ContextStore implements ApiServices {
     void this.readersAhead.check(tracker, start)
     if (this.#state.isBeingReplaced) tracker.hold()
     else if (start < this.state.segments.nextToken) void this.#startWhenCurrent(tracker)
-    // The call was opened before `endStreams`, but its first request has only just arrived.
+    // The client opened its call before `endStreams`, but the call's first request has only just arrived.
     if (this.streamsEnded.aborted) tracker.close()
     return tracker
   }
@@ -222,7 +222,7 @@ export class ContextStore implements ApiServices {
     if (!this.#state.isBeingReplaced) tracker.release()
   }
 
-  /** Converts a read error for the client. Corruption that no repair handles is also reported in the node's health until a restart. */
+  /** Converts a read error for the client. Corruption that is not queued for repair is also shown in the node's health until a restart. */
   #readFailed(error: unknown): unknown {
     if (error instanceof StorageCorruptionError && this.corruption === undefined)
       this.#corruption = error.message

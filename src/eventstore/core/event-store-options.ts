@@ -16,7 +16,7 @@ export interface CoreOptions {
   readonly suffix: string
   readonly segmentBytesMax: number
   readonly tailBytesMax: number
-  /** Extent size, in bytes. Only tests set it, because they have little data. It must not change once a context has data. */
+  /** Extent size, in bytes. Only tests set it, because they write little data. It must not change once a context has data. */
   readonly extentBytes?: number
   readonly readCacheBytesMax: number
   readonly index?: IndexMemoryOptions
@@ -33,7 +33,7 @@ export interface CoreOptions {
   readonly otherDirectories: SharedDirectories
   /** Absolute paths of files and directories that the server uses, or may later use, for other purposes. */
   readonly usedPaths?: readonly string[]
-  /** Whether to adopt event files that neither the state store nor the journal has a record of (myelin.event.take-over-unknown). */
+  /** Whether to adopt event files that are unknown to both the state store and the journal (myelin.event.take-over-unknown). */
   readonly takeOverUnknown?: boolean
   readonly scrub?: ScrubOptions
   /** How long a read waits for corrupt events to be repaired (myelin.event.secondary-timeout). */
@@ -65,7 +65,7 @@ export interface EventStoreDeps {
   readonly onFatal: (error: unknown) => void
 }
 
-/** The ports plus the state schema, as passed around within the core. */
+/** The external dependencies plus the state schema. The core passes this object around internally. */
 export interface CoreDeps extends EventStoreDeps {
   readonly schema: StateSchema
 }
@@ -82,7 +82,7 @@ export interface ContextDefinition {
   readonly dcb?: boolean
   /** The members of the context's group. Required if this node has neither a log nor a checkpoint for the group yet. */
   readonly membership?: Membership
-  /** Overrides the position of the last checkpoint, for a new member. Later events are truncated, so other members must have them. */
+  /** Overrides the checkpoint's log position, for a new member. Events beyond the checkpoint are truncated, so peers must have them. */
   readonly resumeAt?: GroupPosition
 }
 
@@ -93,15 +93,15 @@ export type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition {
   /** Path of the directory that holds the context's event files. */
   readonly directory: string
-  /** Becomes true when the context is converted. `DcbApi.isActive` reports whether it is serving DCB calls yet. */
+  /** Becomes true when the context is converted to DCB. `DcbApi.isActive` reports whether the context serves DCB calls yet. */
   dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly readOffloaded?: OffloadedReader | undefined
   readonly tail: TailNotifier
   /**
-   * Called after an I/O error in the context's directory, even while it is opening or closing, and when a received state is corrupt. The
-   * context must then be closed, and may be reopened.
+   * Called when a received state is corrupt, and after any I/O error in the context's directory, even while the context is opening or
+   * closing. The context must then be closed, and may be reopened.
    */
   readonly onStorageFailure: (error: unknown) => void
 }

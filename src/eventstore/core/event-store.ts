@@ -49,7 +49,7 @@ import { hasKeys, KeySpacePurger } from './state/purge.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { UnavailableContexts } from './unavailable-contexts.js'
 
-/** The node-wide budget for in-memory tails, as a multiple of the limit for one context. */
+/** The node-wide memory budget for the newest events of all contexts, as a multiple of the per-context limit `tailBytesMax`. */
 const FULL_TAILS_MAX = 16
 
 /** Opens, closes and looks up the contexts that store events on this node. */
@@ -157,9 +157,9 @@ export class EventStore {
   }
 
   /**
-   * Opens a context and replays its log. A corrupt context, including one for which the caller passes `corruption`, rejects all calls with
-   * the reason; other contexts are unaffected. After an I/O error, a context is served again only once its events since the last checkpoint
-   * have been rewritten from the log and fsynced.
+   * Opens a context and replays its log. If the context is corrupt, or the caller passes `corruption`, the context rejects all calls with
+   * that reason. Other contexts are unaffected. After an I/O error, a context is served again only once its events since the last
+   * checkpoint have been rewritten from the log and fsynced.
    */
   async openContext(definition: ContextDefinition, corruption?: string): Promise<void> {
     assert(
@@ -195,7 +195,8 @@ export class EventStore {
   }
 
   /**
-   * Opens a context for which this node has no state. A joining member quarantines any events it finds, and gets its own from the leader.
+   * Opens a context for which this node has no state. A joining member quarantines any existing event files, and receives its events from
+   * the leader.
    */
   async createContext(definition: ContextDefinition): Promise<void> {
     const replica = await this.files.locate(definition)
@@ -286,7 +287,8 @@ export class EventStore {
   }
 
   /**
-   * Returns the store of a context. Throws AXONIQ-9000 if it is corrupt, AXONIQ-9100 if it has failed, and AXONIQ-6000 if it is not here.
+   * Returns the store of a context. Throws AXONIQ-9000 if the context is corrupt, AXONIQ-9100 if it has failed, and AXONIQ-6000 if this
+   * node does not have it.
    */
   get(name: string): ContextStore {
     const open = this.#open.get(name)
@@ -295,7 +297,7 @@ export class EventStore {
     throw error ?? new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
   }
 
-  /** Returns a lower bound for the context's next token: that of the local replica, or 0 if no replica is open. */
+  /** Returns a lower bound for the context's next token: the next token of the local replica, or 0 if no replica is open. */
   knownHead(name: string): number {
     return this.#open.get(name)?.state.segments.nextToken ?? 0
   }
@@ -379,7 +381,7 @@ export class EventStore {
     })
   }
 
-  /** Also compares the group, because a newer context may already have the name of one that is being removed. */
+  /** Matches the group as well as the name, because a new context may reuse the name of a context that is still being removed. */
   #running({ name, group }: ContextName): RunningContext | undefined {
     const open = this.#open.get(name)
     return open?.group === group ? open : undefined
@@ -399,8 +401,8 @@ export class EventStore {
   }
 
   /**
-   * Records a failed open. A context that had an I/O error stays marked as failed, not corrupt, unless a repair takes over: its files may
-   * be missing only while the volume is being remounted.
+   * Records a failed open. A context that had an I/O error stays marked as failed rather than corrupt, unless a repair has been scheduled.
+   * Its files may be missing only temporarily, while the volume is being remounted.
    */
   async #handleOpenFailure(definition: ContextDefinition, error: unknown): Promise<void> {
     let isRepairable = false

@@ -8,7 +8,7 @@ import type { SavedFeatures, StateSchema } from './state-schema.js'
 export interface WiredFeature {
   readonly feature: Feature
   readonly options: unknown
-  /** The features that it depends on, keyed by their names in its `deps`. */
+  /** The features that `feature` depends on, keyed by their names in its `deps`. */
   readonly uses: Readonly<Record<string, Feature>>
 }
 
@@ -102,7 +102,7 @@ export class FeatureSet implements StateSchema {
   }
 }
 
-/** Holds one instance (a state or an API) for each feature of a context. Adding an instance injects it into the features that need it. */
+/** Holds one instance (a state or an API) for each feature of a context. An added instance is injected into its dependent features. */
 export class FeatureInstances<T> {
   // Keyed by name, because a plugin outside the bundle has its own copy of each feature object.
   readonly #byName = new Map<string, T>()

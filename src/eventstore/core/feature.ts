@@ -39,23 +39,23 @@ export interface Feature<
   readonly name: string
   /** The first byte of each kind of log entry that the feature owns. No other feature may use these values. */
   readonly entryKinds: Readonly<Record<string, number>>
-  /** The first byte of each kind of key that it keeps in `StateServices.overlay`. Checkpoints, transfers and removals cover these keys. */
+  /** The first byte of each kind of key that the feature stores in the overlay. Checkpoints, transfers and removals cover these keys. */
   readonly keyKinds?: Readonly<Record<string, number>>
   /** The subset of `keyKinds` whose values contain events. These keys are compacted when old event content is erased. */
   readonly eventKeyKinds?: readonly number[]
-  /** The highest feature version that its entries require. Defaults to 1. */
+  /** The highest feature version that this feature's log entries require. Defaults to 1. */
   readonly featureVersion?: number
-  /** The minimum transfer manifest format that can carry its saved value. Releases that support only older formats reject the state. */
+  /** The minimum transfer manifest format that can carry the saved value. Releases limited to older formats reject the transfer. */
   readonly manifestFormat?: number
   /** The default saved value, for a new context or a checkpoint that predates the feature. */
   readonly initial?: Saved
-  /** Opens its state as of a checkpoint, at startup or after a transfer. During this call, `deps` contains only the earlier features. */
+  /** Opens the state as of a checkpoint, at startup or after a transfer. During this call, `deps` has only the features opened earlier. */
   open(context: StateServices, saved: Saved, deps: StateDeps): State | Promise<State>
-  /** Creates the public API that `ContextStore.feature` returns. During this call, `deps` contains only the earlier features. */
+  /** Creates the public API that `ContextStore.feature` returns. During this call, `deps` has only the features opened earlier. */
   serve(store: ApiServices, state: LiveState<State>, deps: ApiDeps): Api
   /** Starts the work that only the leader does. After a transfer, the work is restarted with the new state. */
   lead?(running: { readonly store: ApiServices; readonly state: State; readonly api: Api }): LeaderTask
-  /** Deletes the feature's own files from a context's directory. It must be able to rebuild them from the event files. */
+  /** Deletes the feature's own files from a context's directory. The feature must be able to rebuild them from the event files. */
   removeFiles?(location: SegmentDirectory): Promise<void>
   /** Returns the token before which events are deleted. Only for features that delete events. */
   firstToken?(saved: Saved): number
@@ -68,7 +68,7 @@ export interface Feature<
    * entries both store events and make other changes.
    */
   recover?(lost: LostEntries, saved: Saved): Promise<FeatureRecovery<Saved> | undefined>
-  /** Returns an entry that stores this transaction and does nothing else. Recovery needs one such feature, for unclaimed transactions. */
+  /** Returns a log entry that only stores this transaction. Recovery uses it for unclaimed transactions, so one feature must provide it. */
   restoreTransaction?(record: TransactionRecord): RestoredEntry
 }
 
@@ -79,7 +79,7 @@ export function defineFeature<State extends FeatureState<Saved>, Api, Saved, Sta
   return feature
 }
 
-/** The replicated state of a feature. It receives only entries of its own kinds. The core calls each hook in feature order. */
+/** The replicated state of a feature. It receives only the entry kinds that the feature owns. The core calls each hook in feature order. */
 export interface FeatureState<Saved = undefined> {
   /** Loads the data that `apply` will read. Returns undefined if it is all in memory already. */
   prepare(header: EntryHeader, data: Buffer): Promise<void> | undefined
@@ -97,13 +97,13 @@ export interface FeatureState<Saved = undefined> {
   eventsLost?(fromToken: number): Promise<void>
   /** Called when `options.dcb` has become true. May be called more than once. */
   contextConverted?(): Promise<void>
-  /** Called once a checkpoint is durable. Files that only earlier states need can then be deleted. */
+  /** Called once a checkpoint is durable. Files that were needed only by earlier checkpoints can then be deleted. */
   checkpointed?(checkpoint: ContextCheckpoint): void
   /** Verifies and repairs the feature's own files during a scrub. */
   verifyFiles?(throttle: BeforeReadHook): Promise<void>
   /** Whether the feature still has to rewrite segment files of this replica. Only for features that modify events. */
   readonly isRewritingSegments?: boolean
-  /** Returns the first token whose timestamp may have been raised to `instantMs` or later, if any. Only for features that modify events. */
+  /** Returns the first token whose timestamp may have been moved forward to `instantMs` or later. Only for features that modify events. */
   firstPostdated?(instantMs: number): number | undefined
   /** Starts the background work that every member does on its own disk. Called once the context is running and included in checkpoints. */
   startWork?(services: BackgroundServices): void
@@ -217,9 +217,9 @@ export interface RestoredEntry {
   readonly body: Buffer
 }
 
-/** One feature's share of recovering lost log entries. */
+/** One feature's participation in the recovery of lost log entries. */
 export interface FeatureRecovery<Saved> {
-  /** Called for each lost transaction, in order. Returns the entry that stored it if that entry belonged to this feature. */
+  /** Called for each lost transaction, in order. If one of this feature's entries stored the transaction, returns that entry. */
   claim(record: TransactionRecord): RestoredEntry | undefined
   /** Applies the other effects of the claimed entries, and returns the value to save. Called only if those entries will not be replayed. */
   finish(): Promise<Saved>

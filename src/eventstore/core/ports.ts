@@ -11,11 +11,9 @@ export interface RecoveredLog {
   lastTerm(group: number): number
   /** Yields the state machine entries from `from` to `to`, inclusive. Entries that only Raft uses are skipped. */
   entries(group: number, from: number, to: number): AsyncIterable<CommittedEntry>
-  /**
-   * Returns whether this node is the group's only member as of `position`. If so, no other node relies on entries that the log has lost.
-   */
+  /** Returns whether this node is the group's only member as of `position`. If so, no peer relies on entries that the log has lost. */
   isSingleMember(position: GroupPosition): boolean
-  /** Allows a group to have a log again after one with the same id was removed. `Sequencer.start` also does this. */
+  /** Allows a new log to be created for a group id whose previous log was removed. `Sequencer.start` also does this. */
   reuse?(group: number): Promise<void>
   /** Durably records that the entries up to and including `index`, which must be in the log, are committed. */
   markCommitted(group: number, index: number): Promise<void>
@@ -27,7 +25,7 @@ export interface RecoveredLog {
 export interface Sequencer {
   /** Opens the log. `checkpoints` maps each group to the last log position that its state already includes. */
   open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<readonly OpenedGroup[]>
-  /** Available once the log is open. Absent in implementations whose log cannot get out of step with the state. */
+  /** Available once the log is open. Absent in implementations whose log is always consistent with the state. */
   readonly recoveredLog?: RecoveredLog
   /** Replays the log entries after `applied`, then starts accepting proposals. */
   start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void>
@@ -42,18 +40,18 @@ export interface Sequencer {
   /** See `LogStorage.beginErasure`. */
   beginErasure?(group?: number): Promise<() => Promise<boolean>> | undefined
   applied(group: number): GroupPosition
-  /** Returns whether a new group's bootstrap entries count as applied but are not on disk yet. */
+  /** Returns whether a new group's bootstrap entries are reported as applied, but have not been written to disk yet. */
   isBootstrapPending?(group: number): boolean
   /**
-   * Resolves once this node has applied everything that any node acknowledged before the call. Rejects, whatever this node's role, unless a
-   * quorum confirms the read index. Absent in single-node implementations.
+   * Resolves once this node has applied everything that any node acknowledged before the call. Rejects if no quorum confirms the read
+   * index, even on the leader. Absent in single-node implementations.
    */
   readBarrier?(group: number): Promise<void>
   /** Returns the name of the group's leader, as far as this node knows. */
   leaderOf?(group: number): string | undefined
   /**
-   * Returns whether this is a backup node that has had no leader for longer than a read would wait. It then serves reads from its own
-   * replica.
+   * Returns whether this is a backup node that has been without a leader for longer than the read timeout. The node then serves reads from
+   * its own replica.
    */
   isLeaderlessBackup?(group: number): boolean
   /** Number of log bytes that a restart would have to replay. */

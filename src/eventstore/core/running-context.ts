@@ -28,7 +28,7 @@ export interface RunningContextOptions extends Pick<BackgroundServices, 'isCopyi
   readonly features: FeatureSet
   readonly integrity: IntegrityManager
   readonly definition: ContextDefinition
-  /** Whether the directory holds more than segments and a label. */
+  /** Whether the directory holds anything other than segments and a label. */
   readonly hasOtherFiles: boolean
   readonly checkpointer: Checkpointer
   /** Returns the reason why writes to all contexts are currently rejected, or undefined if they are accepted. */
@@ -110,7 +110,7 @@ export class RunningContext implements StateMachine {
     return this.store.state
   }
 
-  /** When true, a leader transfers its leadership. It is also true while the log cannot be applied, which calls for the same response. */
+  /** When true, a leader transfers its leadership. Also true while corruption blocks the next entry, so that the leader steps down too. */
   get isLowOnDiskSpace(): boolean {
     return this.#writeRefusal !== undefined || this.#awaitsRepair
   }
@@ -145,8 +145,8 @@ export class RunningContext implements StateMachine {
   }
 
   /**
-   * Replaces the state with one received from a peer. A single fsynced batch commits the switch, so a restart finds either the old state or
-   * the new one. Client calls wait in the meantime, and streams continue at their token.
+   * Replaces the state with a state received from a peer. A single fsynced batch commits the switch, so a restart finds either the old or
+   * the new state. Client calls wait in the meantime, and streams then resume where they paused.
    */
   async install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
     await this.#commitInstall(position, checkpoint)
@@ -202,8 +202,8 @@ export class RunningContext implements StateMachine {
   }
 
   /**
-   * Handles a failed `prepare`. A client read may simply fail, but a failure here would stop the group on this node until it restarts. So
-   * it waits for a corrupt event to be repaired, and has the replica reopened after an I/O error.
+   * Handles a failed `prepare`, which would otherwise stop the group on this node until a restart. If an event is corrupt, waits for the
+   * repair and retries. After an I/O error, reports the failure so that the replica is reopened.
    */
   async #recoverFromFailedPrepare(data: Buffer, error: unknown): Promise<void> {
     const isRunning = () => this.#phase === 'running'
@@ -285,8 +285,8 @@ export class RunningContext implements StateMachine {
 }
 
 /**
- * Persists the membership before this node participates in the group. A log that is empty, or that ends before this member was added, does
- * not contain the membership. Without this step, a node that crashed would believe that it had bootstrapped the group, become leader, and
+ * Persists the membership before this node participates in the group. The log does not contain the membership if it is empty, or if it ends
+ * before this member was added. Without this step, a node that crashed would assume that it had bootstrapped the group, become leader, and
  * replicate its empty state to all other members.
  */
 async function persistMembership(

@@ -29,7 +29,7 @@ export interface InstalledSegments {
   readonly returned?: readonly number[]
 }
 
-/** Describes what the features store, so that the core can back up, transfer and remove a context's state even when it is not open. */
+/** Describes what the features store, so that the core can back up, transfer and remove the state of a context that is not open. */
 export interface StateSchema {
   /** All key kinds that are scoped to a key space and belong to the replicated state, in ascending order. */
   readonly keyKinds: readonly number[]

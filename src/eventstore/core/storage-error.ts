@@ -7,7 +7,8 @@ import {
 import { ServerError } from '../../wire/index.js'
 
 /**
- * Converts a failed write into a client error: AXONIQ-9100 if storage is full or corrupt, AXONIQ-1900 if it is busy. Others pass through.
+ * Converts a failed write into a client error: AXONIQ-9100 if storage is full or corrupt, and AXONIQ-1900 if it is busy. Other errors pass
+ * through.
  */
 export function toWriteError(error: unknown): unknown {
   if (error instanceof StorageFullError || error instanceof StorageCorruptionError)

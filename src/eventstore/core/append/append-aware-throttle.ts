@@ -2,7 +2,7 @@ import { type Clock, Throttle } from '../../../kernel/index.js'
 
 /** Limits the throttled work to 20% of the elapsed time. */
 const PAUSE_MS_PER_WORKED_MS = 4
-/** Caps each pause. On a busy node a step takes long mostly because it waits, and the work must still make progress. */
+/** Maximum pause. On a busy node, a slow step has mostly been waiting, not working, and longer pauses would starve the work. */
 const PAUSE_MS_MAX = 20
 const RECENT_APPEND_MS = 100
 
@@ -13,8 +13,8 @@ export interface ThrottledContext {
 }
 
 /**
- * Creates a throttle that is charged in milliseconds of work. While the context is receiving appends, the work is limited to 20% of the
- * time, so that most appends are not delayed. Otherwise it runs at full speed.
+ * Creates a throttle whose cost is measured in milliseconds of work. While the context is receiving appends, the work is limited to 20% of
+ * the time, so that most appends are not delayed. Otherwise the work runs at full speed.
  */
 export function appendAwareThrottle(context: ThrottledContext, signal?: AbortSignal): Throttle {
   const { clock } = context.options

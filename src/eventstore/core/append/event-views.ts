@@ -22,9 +22,7 @@ export function asClassicEvent(stored: Buffer, token: number): Buffer {
   return readAggregateKey(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
 }
 
-/**
- * Like `asClassicEvent`, but attributes the event to the aggregate by whose tag it was found. It may carry tags of other aggregates too.
- */
+/** Like `asClassicEvent`, but assigns the event to `aggregate`. The event may also carry the tags of other aggregates. */
 export function asAggregateEvent(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
   const event = withoutMarker(stored)
   if (isTagged(stored)) return toClassicEvent(event, token, aggregate)

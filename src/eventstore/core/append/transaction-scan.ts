@@ -7,7 +7,7 @@ export interface SequenceRange {
   last: number
 }
 
-/** The fields of a transaction's events that validation and indexing need. It depends only on the bytes of the events. */
+/** The event fields that are needed to validate and index a transaction. They are derived from the event bytes alone. */
 export interface TransactionScan {
   readonly count: number
   /** The aggregate of each event, or undefined for an event without an aggregate type, which is neither validated nor indexed. */
@@ -47,7 +47,7 @@ export function scanFrames(frames: Buffer, count: number): TransactionScan {
   return scan
 }
 
-/** Returns whether the frames hold classic events. Only the first is checked, because all events of a transaction have the same form. */
+/** Returns whether the frames hold classic events. Checks only the first frame, since all events of a transaction have the same form. */
 export function hasClassicEvents(frames: Buffer): boolean {
   return isClassic(frames, FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frames.readUInt32BE(0))
 }

@@ -45,8 +45,8 @@ export class PinnedState {
   readonly #releases: readonly (() => void)[]
 
   /**
-   * Must not run concurrently with a checkpoint. All contexts share one iterator, because the state store allows fewer iterators than a
-   * node can have contexts.
+   * Must not run concurrently with a checkpoint. All contexts share one iterator, because a node can have more contexts than the state
+   * store allows open iterators.
    */
   constructor(
     { store, schema }: Pick<CoreDeps, 'store' | 'schema'>,

@@ -19,7 +19,7 @@ export interface CheckpointCut {
   readonly position: GroupPosition
   /** A small value that is stored as JSON and returned by `restore`. All other data goes through `changes`. */
   readonly payload: unknown
-  /** Fsyncs the files that the payload refers to. The participant itself must report any `StorageIoError` that this rejects with. */
+  /** Fsyncs the files that the payload refers to. If this fails with a `StorageIoError`, the participant must report the error. */
   sync(): Promise<void>
   changes(): Iterable<KeyChange>
   /** Called once the checkpoint is durable. */
@@ -39,7 +39,7 @@ export interface GroupCheckpoint {
   readonly payload: unknown
 }
 
-/** A group checkpoint that is supplied by the caller instead of being cut from a running participant. */
+/** A group checkpoint that the caller supplies directly, rather than one that is captured from a running participant. */
 interface Replacement {
   readonly group: number
   readonly checkpoint: GroupCheckpoint
@@ -70,15 +70,15 @@ const ADVANCE_RUNS_MAX = 3
 export class Checkpointer {
   readonly stats = { checkpoints: 0, failures: 0, lastDurationMs: 0 }
   readonly #participants = new Map<number, CheckpointParticipant>()
-  /** The latest checkpoint of each group. A group that is not running carries its entry over to the next checkpoint. */
+  /** The latest checkpoint of each group. If a group is not running, its entry is copied unchanged into the next checkpoint. */
   readonly #groups = new Map<number, GroupCheckpoint>()
   #timer: Timer | undefined
   readonly #checkpointing = new SingleFlight()
   /** Whether the last run skipped any group because a disk was full. */
   #isDiskFull = false
-  /** Log bytes that the last run could not release, such as those of a stopped group. */
+  /** Log bytes that the last run could not release, for example because they belong to a stopped group. */
   #unreleasedBytes = 0
-  /** Serializes writing checkpoints and pinning them for transfers. */
+  /** Prevents a checkpoint from being written while another is being written or pinned for a transfer. */
   readonly #mutex = new Mutex()
   /** Every batch rewrites the checkpoints of all groups, so concurrent replacements share one batch. */
   readonly #replace = batched<Replacement>(this.#mutex, all => this.#replaceAll(all))
@@ -152,7 +152,7 @@ export class Checkpointer {
     })
   }
 
-  /** Stops the timer and waits for the work in progress, so that the next `run` writes a new checkpoint instead of joining an older one. */
+  /** Stops the timer and waits for in-flight work, so that the next `run` starts a new checkpoint instead of joining an older run. */
   async stop(): Promise<void> {
     this.#timer?.cancel()
     await Promise.allSettled([this.#mutex.idle(), this.#checkpointing.current])
@@ -169,7 +169,7 @@ export class Checkpointer {
     )
   }
 
-  /** Writes checkpoints until the group's latest one includes log index `index`. Gives up silently after three attempts. */
+  /** Writes checkpoints until the group's latest checkpoint includes log index `index`. Gives up silently after three attempts. */
   async advanceTo(group: number, index: number): Promise<void> {
     for (let i = 0; i < ADVANCE_RUNS_MAX; i++) {
       if ((this.newest(group)?.position.index ?? 0) >= index) return
@@ -177,7 +177,7 @@ export class Checkpointer {
     }
   }
 
-  /** Writes a checkpoint and lets the log discard as much as it can, including entries of idle groups that it retained for catch-up. */
+  /** Writes a checkpoint and lets the log discard as much as possible, even entries of idle groups that were retained for catch-up. */
   async releaseLog(): Promise<void> {
     await this.run()
     await this.runExclusive(() => {
@@ -193,8 +193,8 @@ export class Checkpointer {
   }
 
   /**
-   * Replaces a group's checkpoint with a state received from a peer, in one fsynced batch. The keys of that state must already be in the
-   * store, where they are not read until this batch is written.
+   * Replaces a group's checkpoint with a state received from a peer, in one fsynced batch. The keys of the received state must already be
+   * in the store. They are not read until this batch has been written.
    */
   async replace(group: number, checkpoint: GroupCheckpoint): Promise<void> {
     let isPresent = false
@@ -315,8 +315,8 @@ export class Checkpointer {
 }
 
 /**
- * Fsyncs the cuts, and skips any group whose disk is full or has failed. Such a group keeps its last checkpoint and its log. The other
- * groups can proceed, because they may be on other disks or have nothing to write.
+ * Fsyncs the files of each cut, and skips any group whose disk is full or has failed. A skipped group keeps its last checkpoint and its
+ * log. The other groups can proceed, because they may be on other disks or have nothing to write.
  */
 async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
   const synced: [group: number, cut: CheckpointCut][] = []
@@ -333,7 +333,7 @@ async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
   return { synced, full }
 }
 
-/** Caches the JSON of each group checkpoint, because idle groups repeat theirs in every node checkpoint. */
+/** Caches the JSON of each group checkpoint, because every node checkpoint repeats the unchanged checkpoints of idle groups. */
 const encodedCheckpoints = new WeakMap<GroupCheckpoint, string>()
 
 /** Encodes the checkpoints of all groups as the payload of one `CheckpointChain` record. */

@@ -44,7 +44,7 @@ export class ContextParticipant implements CheckpointParticipant {
     if (this.#lastIndex === 0 && sequencer.isBootstrapPending?.(this.group)) return undefined
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
-    // Only the extents of the active segment are stored here. A sealed segment has this data in its footer.
+    // Only the extent metadata of the active segment goes into the state store. A sealed segment has this metadata in its footer.
     const extents = new Map(segments.activeExtents().map(extent => [extent.firstToken, extent]))
     const payload = state.save()
     const manifest = state.manifest.cut(segments, payload.segments.segment)

@@ -10,9 +10,10 @@ export interface AggregateFilterOptions {
 }
 
 /**
- * A Bloom filter of a context's aggregate ids, which avoids state store lookups for new aggregates. A false negative would allow a duplicate
- * sequence number, so the filter is never persisted, where it could diverge from the index. It is built from the index in the background,
- * and is not used until it is complete. Only contexts that receive new aggregates build one, so it costs nothing at startup or while idle.
+ * A Bloom filter of a context's aggregate ids, which avoids state store lookups for new aggregates. It is never persisted, because a stored
+ * filter could diverge from the index, and a false negative would allow a duplicate sequence number. It is built from the index in the
+ * background, and is not used until it is complete. Only contexts that receive new aggregates build a filter, so it costs nothing at
+ * startup or while idle.
  */
 export class AggregateFilter {
   #state: 'waiting' | 'building' | 'ready' | 'closed' = 'waiting'
@@ -21,7 +22,7 @@ export class AggregateFilter {
 
   constructor(
     private readonly options: AggregateFilterOptions,
-    /** Lists, in short batches, at least all aggregates that exist at the time of the call. */
+    /** Yields, in small batches, the id of every aggregate that exists at the time of the call. Newer ids may be included. */
     private readonly listIds: () => AsyncIterator<readonly string[]>
   ) {}
 

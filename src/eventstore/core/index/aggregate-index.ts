@@ -22,7 +22,7 @@ export class AggregateIndex {
   /** Indexes of the completed extents that are in memory, oldest first. The first `#written` of them are also in the state store. */
   #complete: ExtentIndex[] = []
   #written = 0
-  /** Cache of highest sequence numbers read from the state store, for aggregates that no in-memory index has. Oldest first. */
+  /** Highest sequence numbers read from the state store, oldest first. Holds only aggregates that are absent from the in-memory indexes. */
   readonly #sequenceCache = new Map<string, number>()
   readonly #clearSequenceCache = () => this.#sequenceCache.clear()
   /** The highest sequence numbers that the next entry needs. They are pinned until an event is added, even if the caches evict them. */
@@ -34,7 +34,7 @@ export class AggregateIndex {
   constructor(
     private readonly options: AggregateIndexOptions,
     active: ExtentIndex,
-    /** Whether some extents are indexed only in the state store. If not, an aggregate that is not in memory does not exist. */
+    /** Whether some extents are indexed only in the state store. If false, the in-memory indexes cover every aggregate. */
     private storeHasRuns: boolean
   ) {
     this.#active = active
@@ -69,7 +69,7 @@ export class AggregateIndex {
     while (!this.#pin(aggregateIds)) await this.load(aggregateIds)
   }
 
-  /** Reads any highest sequence numbers that are not in memory from the state store. */
+  /** Loads the highest sequence numbers of these aggregates from the state store, unless they are already in memory. */
   async load(aggregateIds: readonly string[]): Promise<void> {
     for (;;) {
       const generation = this.#evictions
@@ -127,7 +127,7 @@ export class AggregateIndex {
     this.#evictWritten()
   }
 
-  /** Releases the memory of the filter and the cache for other contexts. */
+  /** Frees the filter and the cache, so that other contexts can use their memory budget. */
   close(): void {
     this.#filter.close()
     this.options.indexMemory.aggregateCacheBudget.remove(this.#clearSequenceCache)
@@ -155,7 +155,7 @@ export class AggregateIndex {
     return [...stored, ...inMemory]
   }
 
-  /** Keeps references to the in-memory indexes, because a checkpoint may move them to keys that the store scan has already passed. */
+  /** Holds on to the in-memory indexes, because a checkpoint may evict them after the store scan has already passed their keys. */
   async *#listIds(inMemory: ExtentIndex[]): AsyncGenerator<string[]> {
     const slice: string[] = []
     while (inMemory.length > 0) {

@@ -23,7 +23,7 @@ export class BloomFilter {
     return this.#mayContain(bloomHashes(id))
   }
 
-  /** Adds an id, growing by at most `freeBytes`. Returns false, without adding it, if that is not enough. */
+  /** Adds an id, growing the filter by at most `freeBytes`. Returns false, without adding the id, if more memory would be needed. */
   add(id: string, freeBytes: number): boolean {
     const hashes = bloomHashes(id)
     if (this.#mayContain(hashes)) return true

@@ -9,7 +9,7 @@ export interface AggregateRun {
   readonly extent: number
   readonly firstSequence: number
   readonly positions: readonly number[]
-  /** The most recent read of this run. Readers set it, and it lasts as long as the run is cached. */
+  /** The most recent read of this run. Readers set this field, and it is lost when the run is evicted from the cache. */
   lastRead?: RunRead
 }
 

@@ -9,9 +9,7 @@ import {
 } from '../state/keys.js'
 import { type ExtentIndex, encodeMarker, encodeRun } from './extent-index.js'
 
-/**
- * Yields the writes that persist the index of a completed extent. The marker comes last, because an index without one counts as missing.
- */
+/** Yields the writes that persist a completed extent's index. The marker comes last, since it shows that the index is complete. */
 export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
   yield* runChanges(keySpace, complete)
   yield markerChange(keySpace, complete)

@@ -19,7 +19,7 @@ export interface IndexMemoryOptions {
 export class IndexMemory {
   readonly cache: RunCache
   readonly aggregateCacheBudget: CacheBudget
-  /** Limits concurrent aggregate reads. The state store caps its open iterators, and enough must remain for applying entries. */
+  /** Limits concurrent aggregate reads. The state store caps its open iterators, and some must remain free for applying log entries. */
   readonly searchSlots = new Semaphore(CONCURRENT_SEARCHES_MAX)
   readonly filterBytesMax: number
   readonly missesBeforeFilter: number
@@ -50,7 +50,7 @@ export class IndexMemory {
     return this.#filterSteps.run(() => yieldToEventLoop(this.clock).then(step))
   }
 
-  /** Returns a unique cache key prefix for one open index. The key space would not do, because a later state of the context reuses it. */
+  /** Returns a unique cache key prefix for one open index. The key space is not unique, because a later state of the context reuses it. */
   newKeyPrefix(): string {
     return `${++this.#lastIndexId}:`
   }

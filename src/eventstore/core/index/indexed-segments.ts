@@ -42,8 +42,8 @@ interface StoredIndexes {
 }
 
 /**
- * Opens a context's event segments and their indexes. The stored extents of the active segment avoid a scan of its whole file. If they do
- * not match the file, the whole file is scanned.
+ * Opens a context's event segments and their indexes. The stored extent metadata of the active segment makes it unnecessary to scan that
+ * whole file. If the metadata does not match the file, the whole file is scanned after all.
  */
 export async function openIndexedSegments(
   options: Options,
@@ -94,7 +94,7 @@ async function open(
   return indexed
 }
 
-/** Detects missing leading segments. They leave no gap between files, but the index markers prove that they existed. */
+/** Throws if the oldest segments are missing. Their loss leaves no gap between files, but the index markers prove that they existed. */
 async function requireLeadingSegments(
   segments: EventSegments,
   [first]: readonly ExtentMarker[],

@@ -26,7 +26,7 @@ export class StoredIndex {
     this.#keyPrefix = options.indexMemory.newKeyPrefix()
   }
 
-  /** Returns the highest stored sequence number of each aggregate, or -1 for one that is not in the store. */
+  /** Returns the highest stored sequence number of each aggregate, or -1 for an aggregate that is not in the store. */
   async highestSequences(aggregateIds: readonly string[]): Promise<number[]> {
     const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
     const keys = aggregateIds.map(id => Buffer.concat([bucket, Buffer.from(id, 'utf8')]))
@@ -35,9 +35,9 @@ export class StoredIndex {
   }
 
   /**
-   * Returns, oldest first, an aggregate's runs in the extents before `beforeExtent`: all that hold a sequence number of at least `from`,
-   * and possibly earlier ones. All of those extents must be in the store. A cached result is used only for the same `beforeExtent`, so the
-   * cache never needs to be invalidated.
+   * Returns an aggregate's runs in the extents before `beforeExtent`, oldest first. The result includes every run that holds a sequence
+   * number of at least `from`, and possibly earlier runs. All extents before `beforeExtent` must be in the store. A cached result is used
+   * only for the same `beforeExtent`, so the cache never needs to be invalidated.
    */
   async runs(aggregateId: string, from: number, beforeExtent: number): Promise<readonly AggregateRun[]> {
     const { cache, stats, searchSlots } = this.options.indexMemory

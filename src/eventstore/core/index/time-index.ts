@@ -1,8 +1,8 @@
 import type { ExtentIndex, ExtentMarker } from './extent-index.js'
 
 /**
- * Maps a time to a token. Client timestamps can go backwards, so the index tracks their running maximum. The first event whose timestamp is
- * at or after an instant is also the first at which the running maximum reaches that instant.
+ * Maps a time to a token. Client timestamps can go backwards, so the index tracks their running maximum, which can be searched. The first
+ * event with a timestamp at or after an instant is also the first event at which the running maximum reaches that instant.
  */
 export class TimeIndex {
   /** `stored` must be in token order. */
@@ -23,8 +23,8 @@ export class TimeIndex {
   }
 
   /**
-   * Returns the token at which to start scanning for `instantMs`, at most one sample before the match, or undefined if all events are
-   * older.
+   * Returns the token at which to start scanning for `instantMs`. It is at most one sampling interval before the matching event. Returns
+   * undefined if all events are older.
    */
   searchFrom(instantMs: number, inMemory: readonly ExtentIndex[]): number | undefined {
     const extent =

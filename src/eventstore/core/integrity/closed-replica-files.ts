@@ -27,15 +27,15 @@ export interface ClosedReplicaFilesOptions
     Pick<CoreDeps, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
-  /** The segment that must be read to open the replica: the active segment, or a sealed one whose index is missing. */
+  /** The segment that must be read to open the replica: the active segment, or a sealed segment whose index is missing. */
   readonly expected: SegmentSummary
   /** Reopens the replica. */
   readonly reopen: () => Promise<void>
 }
 
 /**
- * The event files of a replica that failed to open because a segment that must be read at startup is corrupt. The files still serve as a
- * repair source, so replicas that are each corrupt in different events can repair one another without a leader.
+ * The event files of a replica that failed to open because of a corrupt segment. The files still serve as a repair source. Replicas whose
+ * corruption affects different events can therefore repair one another without a leader.
  */
 export class ClosedReplicaFiles implements RepairableFiles {
   readonly isClosed = true

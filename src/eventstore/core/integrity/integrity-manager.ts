@@ -57,7 +57,7 @@ export class IntegrityManager {
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
   readonly #repairDirectories: RepairDirectories
-  /** Replicas that corruption keeps closed, by group. */
+  /** Replicas that cannot be opened because of corruption, by group. */
   readonly #closed = new Map<number, ClosedReplicaFiles>()
   /** Stub checks in progress, by group and segment. */
   readonly #stubChecks = new Map<string, Promise<void>>()
@@ -101,7 +101,7 @@ export class IntegrityManager {
     }))
   }
 
-  /** Returns the local replica as a source of records, even if corruption keeps it closed. */
+  /** Returns the local replica as a source of records, even if it cannot be opened because of corruption. */
   recordSource(context: ContextName): RecordSource | undefined {
     return this.#find(context)?.source
   }
@@ -189,7 +189,7 @@ export class IntegrityManager {
     return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
   }
 
-  /** Updates a stub if the members that hold its file have accepted the loss of events in it. Never rejects. */
+  /** Updates a stub if the members that hold the full segment have replaced lost events with placeholders. Never rejects. */
   checkStub(context: ContextName, segment: number): Promise<void> {
     const { log } = this.options.deps
     const state = this.#findState(context)
@@ -237,7 +237,7 @@ export class IntegrityManager {
     })
   }
 
-  /** Returns the events that are still corrupt here but were found intact in this node's repair directories, if any. */
+  /** Returns the events that are still corrupt in the local replica, but were found intact in this node's repair directories. */
   async findRecoverable(context: ContextName): Promise<RecoverableEvents | undefined> {
     await this.#repairDirectories.load()
     const replica = this.#find(context)
@@ -251,9 +251,9 @@ export class IntegrityManager {
   }
 
   /**
-   * Writes placeholders for the events that have no intact copy on any member, in `directory`, or in an earlier repair directory, and
-   * returns their token ranges. Rejects with AXONIQ-7000 while a member is unreachable, because it may have the events. Also rejects if any
-   * member has previously found one of the events in a repair directory.
+   * Writes placeholders for lost events, and returns their token ranges. An event is lost if no member, `directory` or earlier repair
+   * directory has an intact copy. Rejects with AXONIQ-7000 while a member is unreachable, because that member may have the events. Also
+   * rejects if any member has previously found one of the events in a repair directory.
    */
   acceptLoss(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
     return this.repairer.runExclusive(async () => {
@@ -325,8 +325,8 @@ export class IntegrityManager {
   }
 
   /**
-   * Records which events a repair directory had after a failed repair. A directory that has all the missing events, but fails the checksum,
-   * belongs to a different history and is not recorded.
+   * After a failed repair, records which of the corrupt events are intact in a repair directory. If the directory has all of them and the
+   * repair still failed its checksum, the directory belongs to a different history and is not recorded.
    */
   async #recordRepairDirectory(
     directory: RepairDirectory | undefined,
@@ -340,7 +340,7 @@ export class IntegrityManager {
     await this.#repairDirectories.add(replica.definition.contextId, directory, supplied)
   }
 
-  /** A failure is harmless: the directories would only matter again if the same events became corrupt a second time. */
+  /** Errors are only logged, because a stale repair directory record matters only if the same events become corrupt again. */
   async #forgetRepairedRange(replica: RepairableFiles, segment: number): Promise<void> {
     const { nextToken = segment } = replica.expected(segment) ?? {}
     await this.#repairDirectories

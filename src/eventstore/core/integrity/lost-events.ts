@@ -38,9 +38,9 @@ interface Gap extends LostEventIdentity {
 }
 
 /**
- * Determines which events of a segment no source has, and which aggregates they belonged to, so that sequence numbers stay contiguous.
- * Returns their token ranges, excluding deleted events, and the `fill` function for the rebuild. This is expensive: it does a trial rebuild
- * of the segment, and scans the context's whole aggregate index.
+ * Determines which events of a segment are missing from every source, and which aggregates they belonged to, so that sequence numbers stay
+ * contiguous. Returns the token ranges of the lost events, excluding deleted events, and the `fill` function for the rebuild. This is
+ * expensive: it does a trial rebuild of the segment, and scans the context's whole aggregate index.
  */
 export async function planPlaceholders(
   options: LossOptions,
@@ -151,7 +151,7 @@ async function findGaps(
   return gaps
 }
 
-/** If a lost event could belong to several aggregates, it is assigned to the one whose next event comes first. */
+/** If a lost event could belong to several aggregates, it is assigned to the aggregate whose next intact event comes first. */
 function identifyByGaps(gaps: readonly Gap[], losses: readonly Loss[]): void {
   for (const { aggregateId, sequenceNumber, after, before } of gaps.toSorted((a, b) => a.before - b.before)) {
     losses

@@ -62,7 +62,7 @@ export class OpenReplicaFiles implements RepairableFiles {
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
       const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })
-      // This also catches placeholders from other members. Placeholders for deleted events do not justify reindexing the whole context.
+      // The scan also finds placeholders copied from other members. It ignores deleted events, which do not justify a full reindex.
       let hasLostTags = false
       await verifySegment(options.fs, path, summary, record => {
         hasLostTags ||= findPlaceholderTokens(record).some(token => token >= deletedBefore)
@@ -86,8 +86,8 @@ export class OpenReplicaFiles implements RepairableFiles {
   }
 
   /**
-   * Seals and checkpoints a segment so that its content can be replaced, since every checkpoint includes the active segment's checksum.
-   * Returns the token before which events are durably deleted.
+   * Seals and checkpoints a segment so that its content can be replaced. The active segment cannot be replaced, because every checkpoint
+   * includes its checksum. Returns the token before which events are durably deleted.
    */
   async #makeSealed(segment: number): Promise<number> {
     const { state } = this.store

@@ -5,9 +5,10 @@ import { findPlaceholderTokens } from './placeholders.js'
 import type { RepairSources } from './repairable-files.js'
 
 /**
- * Points a stub at the new version of its segment after the members that hold the file have accepted the loss of one of its events. A stub
- * identifies its segment by checksum, so no member could serve the old one. Returns false and changes nothing unless the old file is gone
- * and the new one has placeholders: a file that differs for any other reason may hold erased content or a different history.
+ * Points a stub at the new version of its segment, after the members that hold the file have replaced lost events with placeholders. A stub
+ * identifies its segment by checksum, so no member could serve an outdated stub. The stub is updated only if the old file is gone and the
+ * new file has placeholders: a file that differs for any other reason may hold erased content or a different history. Returns whether the
+ * stub was updated.
  */
 export async function updateOutdatedStub(
   state: ContextState,
@@ -17,7 +18,7 @@ export async function updateOutdatedStub(
   const { segments, manifest, options } = state
   const findStub = () => segments.retention.offloaded.find(stub => stub.segment === segment)
   const stub = findStub()
-  // A transformation in progress adopts the other members' files itself.
+  // A transformation in progress updates the stubs itself.
   if (stub === undefined || state.isRewritingSegments) return false
   const remote = await summaries(segment, stub.nextToken)
   if (remote.some(({ recordsCrc }) => recordsCrc === stub.recordsCrc)) return false

@@ -23,17 +23,17 @@ const EMPTY_PAYLOAD = wrapMessage(6, wrapMessage(1, EMPTY))
 const EMPTY_NAME = wrapMessage(3, EMPTY)
 /** An event belongs to an aggregate only if it has an aggregate type. */
 const LOST_TYPE = wrapMessage(4, Buffer.from('lost'))
-/** The byte patterns that identify a placeholder that is too short to include its identifier. */
+/** Byte patterns that identify a short placeholder, which has no space for an event identifier. */
 const SHORT_WITH_AGGREGATE = Buffer.concat([LOST_TYPE, EMPTY_PAYLOAD])
 const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, encodeUntagged(EMPTY_NAME)]
-/** Tag of the unused field 15. Its length is encoded in five bytes, so it can pad any gap of six bytes or more. */
+/** Protobuf tag of the unused field 15. The field's length is encoded in five bytes, so it can pad any gap of six bytes or more. */
 const PADDING_TAG = 0x7a
 const PADDING_BYTES_MIN = 6
 
 /**
  * Builds placeholder frames with the same count and total length as the lost frames, so that the positions of all other events stay valid.
- * Each identity gets one placeholder, at its position if that is known; the remaining placeholders belong to no aggregate. Throws
- * AXONIQ-9000 if they do not fit.
+ * Each identity gets one placeholder, at the identity's file position if that is known. The remaining placeholders belong to no aggregate.
+ * Throws AXONIQ-9000 if the placeholders do not fit.
  */
 export function placeholderFrames(
   lost: LostFrames,
@@ -49,7 +49,7 @@ export function placeholderFrames(
   // Reversed so that `pop` can be used instead of `shift`, because a whole file may have millions of events.
   free.reverse()
   let position = lost.position
-  // Each stretch except the first starts with a frame at a fixed position. The other frames go wherever they fit.
+  // The fixed positions divide the space into ranges, each starting with its fixed frame. The other frames go wherever they fit.
   for (let i = -1; i < fixed.length; i++) {
     const end = fixed[i + 1]?.position ?? lost.position + lost.length
     if (i < 0 && end === position) continue
@@ -80,7 +80,7 @@ export function findPlaceholderTokens({
   )
 }
 
-/** Returns whether an event is a placeholder, judging by its first bytes. A client event that looks identical also counts as one. */
+/** Returns whether an event is a placeholder, based on its first bytes. A client event with the same bytes also matches. */
 export function isPlaceholder(event: Buffer, token: number): boolean {
   return (
     event.includes(placeholderId(token)) ||

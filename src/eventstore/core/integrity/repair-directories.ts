@@ -10,7 +10,7 @@ export interface RepairDirectory {
   readonly directories: readonly string[]
 }
 
-/** Corrupt events that are intact in repair directories (`folders`), but that no repair could verify. Sent to peers as JSON. */
+/** Corrupt events that have an intact but unverified copy in repair directories (`folders`). Sent to peers as JSON. */
 export interface RecoverableEvents {
   readonly folders: readonly string[]
   readonly ranges: readonly TokenRange[]
@@ -26,8 +26,9 @@ const KEY = Buffer.of(KeyKind.scrub, 1)
 const DIRECTORIES_MAX = 8
 
 /**
- * Durably records the repair directories that hold events which a repair could not use, because only the checksum of the complete file
- * could have verified them. This stops a later `--accept-loss` from discarding those events (ADR 28). The caller must serialize changes.
+ * Durably records which repair directories hold intact copies of corrupt events. A repair cannot use these copies while other events are
+ * missing, because only the checksum of the complete file can verify them. The record stops a later `--accept-loss` from discarding these
+ * events (ADR 28). The caller must serialize changes.
  */
 export class RepairDirectories {
   #entries: readonly Entry[] = []
@@ -47,7 +48,7 @@ export class RepairDirectories {
     return this.#entries.filter(entry => entry.contextId === contextId)
   }
 
-  /** Returns the tokens in `requested` that the recorded directories had intact, or undefined if they had none. */
+  /** Returns the tokens in `requested` whose events were found intact in a recorded directory, or undefined if there are none. */
   findRecoverable(contextId: number, requested: readonly TokenRange[]): RecoverableEvents | undefined {
     const entries = this.list(contextId)
       .map(({ path, ranges }) => ({ path, ranges: intersectRanges(requested, ranges) }))

@@ -2,7 +2,7 @@ import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '.
 import type { ContextDefinition } from '../event-store-options.js'
 import type { RecoverableEvents } from './repair-directories.js'
 
-/** The event files of one replica, which is either running or kept closed by corruption. */
+/** The event files of one replica, which is either running or closed because of corruption. */
 export interface RepairableFiles {
   readonly definition: ContextDefinition
   /** Whether the replica is closed. A closed replica does not participate in its replication group until it is repaired. */
@@ -13,7 +13,8 @@ export interface RepairableFiles {
   /** The replica's records, as a source for repairing other replicas. */
   readonly source: RecordSource
   /**
-   * Repairs a corrupt file. If some event has no intact copy, it keeps the records that it can verify, and throws a StorageCorruptionError.
+   * Repairs a corrupt file. If an event has no intact copy, restores the records that can be verified, and then throws a
+   * StorageCorruptionError.
    */
   repair(segment: number, sources: RepairSources): Promise<void>
   /** Returns the expected summary of a segment's file, or undefined if it is unknown. */
@@ -28,7 +29,7 @@ export interface RepairableFiles {
 export interface PlaceholderRebuildOptions {
   readonly sources: readonly RecordSource[]
   readonly scope: LossScope
-  /** The overlapping segments that other members have offloaded. */
+  /** The segments that overlap the rebuilt segment and that other members have offloaded. */
   readonly stubs?: readonly SegmentSummary[]
 }
 
@@ -40,18 +41,18 @@ export interface RepairSources {
   readonly records: readonly RecordSource[]
   /** Returns the members that have been unreachable so far, each with the reason. */
   unavailable(): readonly string[]
-  /** Excludes members whose history has diverged from this replica's. They count as unavailable from then on. */
+  /** Excludes members whose history has diverged from this replica's. From then on, `unavailable` lists them. */
   excludeForked(): Promise<void>
-  /** Asks the other members to verify these events. A member's replica counts as intact until it has detected its own corruption. */
+  /** Asks the other members to verify these events. A member reports its replica as intact until it has detected the corruption itself. */
   check(ranges: readonly TokenRange[]): Promise<void>
   /** Returns, for each node including this one, the corrupt events that were found intact in its repair directories. */
   recoverableEvents(): Promise<ReadonlyMap<string, RecoverableEvents>>
   /** Returns the segments overlapping `range` that other members have offloaded. */
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /**
-   * Returns summaries of the files that start at token `segment` on other members, highest version first. With `nextToken`, it describes
-   * the files that they would have for exactly that range. With `versionMin`, it also includes files of at least that version from
-   * preserved stores that rejoining members have brought back.
+   * Returns summaries of the files that start at token `segment` on other members, highest version first. If `nextToken` is given, each
+   * member describes the file that it would build for exactly that token range. If `versionMin` is given, the result also includes files of
+   * at least that version from preserved stores that rejoining members have brought back.
    */
   summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
 }

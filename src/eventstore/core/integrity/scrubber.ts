@@ -18,7 +18,7 @@ export interface ScrubProgress {
   readonly completedAtMs?: number | undefined
   /** Whether the current pass has taken more than twice the configured interval. */
   readonly isOverdue: boolean
-  /** A read failure other than corrupt events. It is cleared when a full pass succeeds. */
+  /** Describes a read failure that was not caused by corrupt events. Cleared when a full pass succeeds. */
   readonly problem?: string | undefined
 }
 
@@ -29,9 +29,7 @@ interface SavedProgress {
   /** Time spent in the current pass so far, measured with the monotonic clock. */
   runMs: number
   completedAtMs?: number
-  /**
-   * Segments known to be corrupt. They are reverified whenever their replica opens; otherwise they would look intact until the next pass.
-   */
+  /** Segments known to be corrupt. They are reverified when their replica opens, so that they do not look intact until the next pass. */
   suspects: readonly (readonly [contextId: number, segment: number])[]
 }
 
@@ -41,7 +39,7 @@ interface Pass {
   readonly context: string | undefined
   /** Aborted when another pass replaces this one, or when the scrubber stops. */
   readonly cancellation: AbortController
-  /** Charged in bytes. Its waits reject once the pass is cancelled. */
+  /** Limits the bytes read per second. Waiting on it rejects once the pass is cancelled. */
   readonly throttle: Throttle
   readonly bytesTotal: number
   bytesDone: number
@@ -73,7 +71,7 @@ export class Scrubber {
   #problem: string | undefined
   readonly #passes = new Mutex()
   readonly #suspectChecks = new Mutex()
-  /** Running replicas whose suspect segments have been reverified, and which therefore track their own corruption. */
+  /** Running replicas whose suspect segments have been reverified. From then on, each replica tracks its own corrupt segments. */
   readonly #checked = new WeakSet<ContextStore>()
   readonly #nextPass: DelayedTask
   #phase: 'new' | 'started' | 'stopped' = 'new'
@@ -108,15 +106,13 @@ export class Scrubber {
     this.#nextPass.reschedule(FIRST_PASS_AFTER_MS)
   }
 
-  /** Starts a pass at the maximum rate, replacing any pass in progress. Resolves when it finishes or is replaced in turn. */
+  /** Starts a pass at the maximum rate, replacing any pass in progress. Resolves when the new pass finishes or is itself replaced. */
   scrubNow(context?: string): Promise<void> {
     const other = this.#pass?.isRequested ? this.#pass : undefined
     return this.#startPass(true, other === undefined || other.context === context ? context : undefined)
   }
 
-  /**
-   * Reverifies the suspect segments of a replica that has just been opened, since it does not remember corruption from its previous run.
-   */
+  /** Reverifies the suspect segments of a newly opened replica, because a replica forgets known corruption when it is closed. */
   opened(store: ContextStore): void {
     if (this.#phase !== 'started') return
     const suspects = this.#saved.suspects.filter(([contextId]) => contextId === store.options.contextId)
@@ -230,7 +226,8 @@ export class Scrubber {
   }
 
   /**
-   * Reads every key, which makes the engine verify it. No iterator stays open during a pause, because it would keep erased values on disk.
+   * Reads every key, which makes the storage engine verify it. The iterator is closed before each pause, because an open iterator would
+   * keep erased values on disk.
    */
   async #scrubStateStore(pass: Pass): Promise<void> {
     for (let gte: Buffer | undefined = Buffer.of(0); gte !== undefined; ) {
@@ -247,8 +244,8 @@ export class Scrubber {
   }
 
   /**
-   * Runs one step, and records a failure without ending the pass. Failures count only while `isRelevant`, because a replica may be closed
-   * or replaced at any time.
+   * Runs one step, and records a failure without ending the pass. A failure is ignored if `isRelevant` returns false, because a replica may
+   * be closed or replaced at any time.
    */
   async #step(pass: Pass, what: string, step: () => Promise<void>, isRelevant = () => true): Promise<void> {
     try {

@@ -14,7 +14,7 @@ import {
 import { bucketRange, KeyKind, tokenKey } from '../state/keys.js'
 import { listKeys } from '../state/purge.js'
 
-/** The state store that holds a manifest, and the event files that it describes. */
+/** The state store that holds a manifest, and the directory of the event files that the manifest describes. */
 export interface ManifestLocation extends SegmentDirectory {
   readonly store: KeyValueStore
 }
@@ -23,8 +23,8 @@ export interface ManifestLocation extends SegmentDirectory {
 type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
 
 /**
- * Records the expected content of each sealed segment of a replica. It lives in the state store, separate from the files, so that it can
- * detect a missing, foreign or outdated file and verify a repair. It describes only this node's files, and is never sent to a peer.
+ * Records the expected content of each sealed segment of a replica. The manifest is kept in the state store, apart from the files, so that
+ * it can detect a missing, foreign or outdated file and verify a repair. It describes only this node's files, and is never sent to a peer.
  */
 export class SegmentManifest {
   readonly #stored = new Map<number, readonly ManifestEntry[]>()
@@ -52,7 +52,7 @@ export class SegmentManifest {
     return manifest
   }
 
-  /** Durably writes the manifest of a key space that is not in use yet. Without it, the first open would trust whatever files it found. */
+  /** Durably writes the manifest of a key space that is not in use yet. Otherwise, the first open would trust any files it found. */
   static async create(
     store: KeyValueStore,
     keySpace: number,
@@ -95,13 +95,14 @@ export class SegmentManifest {
     }
   }
 
-  /** Durably records the files that have been replaced or have no entry yet. */
+  /** Durably updates the entries of replaced files, and adds entries for files that have none yet. */
   update(segments: EventSegments): Promise<void> {
     return this.#mutex.run(() => this.#update(segments))
   }
 
   /**
-   * Runs `replace`, which changes a segment's content. Both versions are accepted in the meantime, so a crash always leaves a valid file.
+   * Runs `replace`, which changes a segment's content. Until it finishes, the manifest accepts both the old and the new version, so a crash
+   * always leaves a valid file.
    */
   exchange(segments: EventSegments, successor: SegmentSummary, replace: () => Promise<void>): Promise<void> {
     return this.#mutex.run(async () => {

@@ -3,7 +3,8 @@ import type { TokenRange } from '../../../storage/index.js'
 const LISTED_RANGES_MAX = 5
 
 /**
- * Sorts ranges, and merges those that overlap or touch. To return at most `countMax`, the last range absorbs all later ones and the gaps.
+ * Sorts ranges, and merges those that overlap or touch. Returns at most `countMax` ranges, by extending the last range to cover all later
+ * ones.
  */
 export function joinRanges(ranges: readonly TokenRange[], countMax = Number.POSITIVE_INFINITY): TokenRange[] {
   const joined: [number, number][] = []
@@ -33,7 +34,7 @@ export function intersectRanges(a: readonly TokenRange[], b: readonly TokenRange
   return subtractRanges(a, subtractRanges(a, b))
 }
 
-/** Formats half-open ranges as inclusive ones for operators, as in "7, 20-29". Lists at most five, and counts the rest. */
+/** Formats half-open ranges as inclusive ranges for operators, as in "7, 20-29". Lists at most five, followed by the number omitted. */
 export function formatRanges(ranges: readonly TokenRange[]): string {
   const joined = joinRanges(ranges)
   const named = joined

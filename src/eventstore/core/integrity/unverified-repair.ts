@@ -12,13 +12,16 @@ import { isPlaceholder } from './placeholders.js'
 import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { formatRanges, intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
-// A file with placeholders cannot match the checksum in its manifest entry, so nothing verifies its other records. These repairs must
-// therefore vet their sources, and exclude any that has a different history or holds erased content (ADR 28).
+// A file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in this
+// file must therefore exclude every source that has a different history or holds erased content (ADR 28).
 
 /** Enough bytes for a record header and for recognizing its first event as a placeholder. */
 const HEAD_BYTES = 256
 const FIRST_EVENT_AT = RECORD_HEADER_BYTES + FRAME_HEADER_BYTES
-/** A file may have thousands of gaps, and each comparison is a remote call. Only the last gaps are compared, since they prove the most. */
+/**
+ * Maximum number of gaps to compare, since a file may have thousands and each comparison is a remote call. The last gaps are chosen,
+ * because they are the strongest evidence that the replicas match.
+ */
 const ENDS_MAX = 16
 
 /** Repairs a segment. If the only unrecoverable events have already been deleted, it writes placeholders without operator approval. */
@@ -37,7 +40,7 @@ export async function repairSegment(
 
 /**
  * Rebuilds the file of a partially deleted segment from its retained events. Members with different segment boundaries may no longer have
- * the deleted ones. Throws a StorageCorruptionError, and changes nothing, unless every retained event has an intact copy.
+ * the deleted events. Throws a StorageCorruptionError, and changes nothing, if any retained event has no intact copy.
  */
 export async function rebuildRetainedEvents(
   replica: RepairableFiles,
@@ -46,7 +49,7 @@ export async function rebuildRetainedEvents(
 ): Promise<void> {
   const version = replica.expected(segment)?.version ?? 0
   const usable: RecordSource[] = []
-  // The events in a later version have different lengths, so they would not be at the positions that the indexes expect.
+  // Skip sources with a later version: their events have different lengths, and would not be at the positions that the indexes expect.
   for (const source of await chooseSources({ replica, segment }, sources))
     if (!(await hasVersion(source, { replica, segment }, version + 1))) usable.push(source)
   await replica.rebuildWithPlaceholders(segment, { sources: usable, scope: 'deleted' })
@@ -71,8 +74,8 @@ export async function acceptSegmentLoss(
 }
 
 /**
- * Returns the corrupt events of a segment that `acceptSegmentLoss` would recover from these local sources; none if they contradict the
- * replica.
+ * Returns the corrupt events of a segment that `acceptSegmentLoss` would recover from these local sources. The result is empty if a source
+ * contradicts the replica.
  */
 export async function findRecoverableRanges(
   records: readonly RecordSource[],
@@ -96,7 +99,7 @@ export async function findRecoverableRanges(
   return intersectRanges(corrupt, joinRanges(intact))
 }
 
-/** Throws AXONIQ-7000 unless the available repair directories hold every corrupt event that was ever found in one, on any member. */
+/** Throws AXONIQ-7000 if any member has found a corrupt event intact in a repair directory, but no available directory has that event. */
 export async function requireRepairDirectories(
   replica: RepairableFiles,
   sources: RepairSources
@@ -125,8 +128,8 @@ interface RepairTarget {
 }
 
 /**
- * Returns the trustworthy sources, and throws if one contradicts the replica. Spare directories may hold a different history, so they are
- * used only if an operator specifies them.
+ * Returns the trustworthy sources, and throws if any source contradicts the replica. Spare directories may hold a different history, so
+ * they are used only if an operator specifies them.
  */
 async function chooseSources(target: RepairTarget, sources: RepairSources): Promise<RecordSource[]> {
   await sources.excludeForked()
@@ -165,9 +168,9 @@ async function hasVersion(
 }
 
 /**
- * Compares the transactions around the corrupt ranges, and returns a token at which the source differs, if any. Two stores that have the
- * same transaction after a gap also had the same transactions within it (Raft §5.3). A token is skipped unless both have a valid header
- * there.
+ * Compares the transactions around the corrupt ranges, and returns a token at which the source differs from the replica, if any. Two stores
+ * that have the same transaction after a gap also had the same transactions within the gap (Raft §5.3). A token is compared only if both
+ * the source and the replica have a valid record header for it.
  */
 async function findContradiction(
   source: RecordSource,
@@ -187,7 +190,7 @@ async function findContradiction(
   return undefined
 }
 
-/** Returns the id of the transaction at a token. A placeholder record has none, because it may stand in for several transactions. */
+/** Returns the id of the transaction at a token. A placeholder record has no id, because it may stand in for several transactions. */
 async function transactionAt(source: RecordSource, token: number): Promise<string | undefined> {
   const head = await source.records(token, 0, HEAD_BYTES)
   return isPlaceholder(head.subarray(FIRST_EVENT_AT), token) ? undefined : decodeTransactionId(head)

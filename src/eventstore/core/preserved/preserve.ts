@@ -16,9 +16,9 @@ import { ReturnedSegments } from './returned-segments.js'
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
 
 /**
- * Writes a stopped context's checkpoint, keys and remaining log next to its event files, or into the directory `target` that they are about
- * to be moved to. The log is included because a member may not know yet that its last entries are committed. Idempotent. Does nothing if
- * this node has no data for the context.
+ * Writes a stopped context's checkpoint, keys and remaining log next to its event files. If the event files are about to be moved, `target`
+ * is their destination. The log is included because a member may not know yet that its last entries are committed. Idempotent. Does nothing
+ * if this node has no data for the context.
  */
 export async function writePreservedStore(
   { name, group, contextId, dcb = false }: ContextDefinition,
@@ -67,8 +67,8 @@ async function* readKeys(
 }
 
 /**
- * Stops at the first corrupt entry, so that a corrupt log does not block the removal. Opening the store recovers later events from its
- * files.
+ * Stops at the first corrupt entry, so that a corrupt log does not block the removal. When the preserved store is opened, the later events
+ * are recovered from the event files.
  */
 async function* untilCorruption(entries: AsyncIterable<CommittedEntry>): AsyncGenerator<CommittedEntry> {
   try {

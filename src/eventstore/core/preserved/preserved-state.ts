@@ -66,8 +66,8 @@ export class PreservedState {
   }
 
   /**
-   * Like `isComplete`, for a caller that is about to delete the original state. It also fsyncs a complete directory, because the attempt
-   * that wrote or renamed it may have been interrupted just before its own fsync.
+   * Like `isComplete`, for a caller that is about to delete the original state. If the directory is complete, also fsyncs it, because the
+   * operation that wrote or renamed it may have been interrupted just before the fsync.
    */
   async syncIfComplete(): Promise<boolean> {
     if (!(await this.isComplete())) return false

@@ -102,7 +102,7 @@ export class PreservedStores {
     const { checkpointer, sequencer } = this.options
     const state = this.#state(directory)
     if (checkpointer.newest(group) === undefined || !(await state.isComplete())) return
-    // A crash interrupted the removal of this same context, which still has its log.
+    // A matching id means that a crash interrupted the removal of this same context. Its log still exists, so nothing needs restoring.
     if ((await state.manifest()).contextId === contextId) return
     const recoveredLog = sequencer.recoveredLog!
     for await (const entries of state.entries()) {
@@ -129,7 +129,8 @@ export class PreservedStores {
   }
 
   /**
-   * Moves a store into a context's directory, and labels it before any state is written: after a deletion, only the label identifies it.
+   * Moves a store into a context's directory, and labels the directory before any state is written. Once the context has been deleted, only
+   * the label identifies the directory.
    */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
@@ -140,7 +141,7 @@ export class PreservedStores {
       await removeLabel({ fs, directory: own })
       await fs.rename(directory, own)
     }
-    // Unconditional, because an earlier attempt may have crashed between its rename and this fsync.
+    // Always fsync, because an earlier attempt may have crashed between its rename and this fsync.
     await fs.syncDirectory(dirname(own))
     await labelReplica({ fs, directory: own }, definition, definition.membership?.self)
     return this.#location(own)

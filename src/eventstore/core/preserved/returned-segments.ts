@@ -18,9 +18,9 @@ export interface ReturnedFiles {
 }
 
 /**
- * The verified event files of a preserved store that a rejoining member has brought back, and whose history matches the leader's. The
- * member starts empty, like any new member, and its first state transfer reuses these files. They are kept intact until that state is
- * installed, because they may be the last copy of old events.
+ * The verified event files of a preserved store that a rejoining member has brought back. Their history matches the leader's. The member
+ * starts with no data, like any new member, and its first state transfer reuses these files. The files are kept intact until the
+ * transferred state is installed, because they may be the last copy of old events.
  */
 export class ReturnedSegments {
   readonly #state: PreservedState
@@ -35,7 +35,7 @@ export class ReturnedSegments {
     await this.#rename(PRESERVED_DIRECTORY, RETURNED_DIRECTORY)
   }
 
-  /** Moves the event files into the subdirectory, to clear the way for the new context. Idempotent, and does nothing without `begin`. */
+  /** Moves the event files into the subdirectory, so that the new context starts empty. Idempotent. Does nothing before `begin`. */
   async setAside(): Promise<void> {
     if (await this.#state.isComplete()) await this.#move(this.location.directory, this.#state.path)
   }
@@ -55,8 +55,8 @@ export class ReturnedSegments {
   }
 
   /**
-   * Returns the summary of the file that this token range would form. Returns undefined unless all files that overlap it have at least
-   * version `versionMin`, because a transformation may have been in progress when the store was preserved.
+   * Returns the summary of a file that would hold exactly this token range. Returns undefined if any file in the range has a version below
+   * `versionMin`, which can happen if a transformation was in progress when the store was preserved.
    */
   async describeRewritten([from, to]: TokenRange, versionMin: number): Promise<SegmentSummary | undefined> {
     const { directory, segments = [] } = (await this.find()) ?? {}

@@ -121,7 +121,7 @@ export class EventTracker {
     this.#schedule()
   }
 
-  /** Pauses the stream while a state transfer replaces the state that it reads. The new state has the same events, and more. */
+  /** Pauses the stream while a state transfer replaces the context's state. The new state includes all events of the old state. */
   hold(): void {
     this.#held = true
     this.#cursor?.close()
@@ -222,7 +222,7 @@ export class EventTracker {
     this.#cursor = undefined
   }
 
-  /** Returns whether to skip an event. After `blacklistedSendAfter` skips, one is sent anyway to keep the client's token up to date. */
+  /** Returns whether to skip an event. After `blacklistedSendAfter` skips, an event is sent anyway so that the client's token advances. */
   #skip(event: Buffer): boolean {
     const { type, revision } = scanEventPayloadType(event)
     if (

@@ -22,12 +22,12 @@ interface ReadersAheadDeps {
   currentLastToken(): Promise<number>
 }
 
-/** Bounds the log output and the list, because clients choose their own names. */
+/** Maximum number of readers that are logged or listed. A limit is needed because clients choose their own names. */
 const READERS_MAX = 100
 
 /**
- * Detects projections that have seen more events than the store has, for example after a restore. They would otherwise wait silently and
- * skip new events.
+ * Detects projections that have seen more events than the store has, for example after a restore. Without a warning, these projections
+ * would silently wait for their token and skip all new events before it.
  */
 export class OutOfRangeDetector {
   readonly #found = new WeakMap<EventReader, OutOfRangeReader>()

@@ -4,7 +4,7 @@ const POLL_MS = 1000
 
 /**
  * Resolves when a new stream may start sending stored events. A lagging node may have missed a transformation, so it first catches up with
- * the leader. A node without a leader serves what it has. Never rejects.
+ * the leader. A node without a leader serves its local events. Never rejects.
  */
 export async function awaitStreamStart(
   store: Pick<ApiServices, 'options' | 'caughtUp'>,

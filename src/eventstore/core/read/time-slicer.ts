@@ -8,7 +8,7 @@ import { appendAwareThrottle, type ThrottledContext } from '../append/append-awa
 export const WorkCost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
 
 const SLICE_COST = 10_000
-/** Long searches get shorter slices, because an append takes several event loop ticks and waits for one slice in each. */
+/** Long searches get shorter slices, because an append takes several event loop ticks, and is delayed by one slice in each tick. */
 const LONG_SLICE_COST = 2500
 /** Each running search holds index blocks, so this limit bounds their memory usage. */
 const LONG_SEARCHES_MAX = 8
@@ -25,7 +25,8 @@ export class TimeSlicer {
   #hasPermit = false
 
   /**
-   * With a `scheduler`, the task shares CPU time with other searches. Work that the log or the index depends on omits it, and never queues.
+   * With a `scheduler`, the task shares CPU time with other searches. Tasks that the log or the index depends on pass no scheduler, so that
+   * they never wait in its queue.
    */
   constructor(
     private readonly caller: Cancellable,
@@ -33,7 +34,7 @@ export class TimeSlicer {
     private readonly scheduler?: SearchScheduler
   ) {}
 
-  /** Whether the task holds a scheduler permit. Other searches may be waiting for it, so the task should call `release` soon. */
+  /** Whether the task holds a scheduler permit. Other searches may be waiting for the permit, so the task should call `release` soon. */
   get hasPermit(): boolean {
     return this.#hasPermit
   }

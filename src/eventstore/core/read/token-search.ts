@@ -5,8 +5,8 @@ const EVENTS_PER_STEP = 1024
 const BYTES_PER_STEP = 1024 * 1024
 
 /**
- * Implements `StateServices.tokenAt`. The index holds the timestamps that the events were appended with, so the scan starts no later than
- * `firstPostdated`, the first token whose timestamp may have been raised since then.
+ * Implements `StateServices.tokenAt`. The index holds only the original timestamps of the events. The scan therefore starts no later than
+ * `firstPostdated`, the first token whose timestamp may have been moved forward by a transformation.
  */
 export async function searchToken(
   { segments, index, times }: IndexedSegments,

@@ -16,20 +16,20 @@ export interface UnknownDirectoryOptions extends CoreDeps, Pick<CoreOptions, 'ta
 /**
  * Finds the events of a context that is being recreated after the state store and the journal were lost, and moves them to its directory.
  * The generation counter was lost too, so the events may be under a different generation, such as `orders.2`. Throws a
- * StorageCorruptionError, and changes nothing, if the context would otherwise start empty next to them.
+ * StorageCorruptionError, and changes nothing, if such events exist but cannot be adopted, since the context would start without them.
  */
 export async function claimUnknownDirectory(
   { name, directory, group }: ContextDefinition,
   { fs, directories, sequencer: { recoveredLog }, checkpointer, takeOverUnknown }: UnknownDirectoryOptions
 ): Promise<void> {
   const isNew = checkpointer.newest(group) === undefined && recoveredLog?.lastIndex(group) === 0
-  // A member of a larger group gets its events from the leader, never from a directory that it finds on disk.
+  // A member of a multi-node group gets its events from the leader, never from a directory that it finds on disk.
   if (!isNew || !recoveredLog.isSingleMember(LOG_START)) return
   const own = await directories.resolve(directory)
   for (const other of await directories.listGenerations(name)) {
     if (!(await directories.holdsEvents(other))) continue
     if (other === own) return
-    // An earlier generation does not imply lost metadata, because a deleted context may have left it behind.
+    // A directory of an earlier generation does not imply lost metadata, because a deleted context may have left it behind.
     const isEarlier = directoryGeneration(other) <= directoryGeneration(own)
     if (isEarlier && (!takeOverUnknown || (await new PreservedState({ fs, directory: other }).isComplete())))
       return

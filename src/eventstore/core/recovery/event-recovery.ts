@@ -32,9 +32,9 @@ export interface EventRecoveryOptions extends ContextOptions {
 
 /**
  * Reconciles the event files with the log, and returns the checkpoint to open. Opening a context truncates its event files to the
- * checkpoint and replays the log, so the log must first be known to contain the later events. If it has lost some, they are either restored
- * to the log from the files, or the checkpoint is advanced to the end of the files. If the situation is ambiguous, this throws a
- * StorageCorruptionError and changes nothing (docs/reference/start-up-checks.md).
+ * checkpoint and replays the log, which is safe only if the log contains the truncated events. If the log has lost some of them, they are
+ * either restored to the log from the files, or the checkpoint is advanced to the end of the files. If the situation is ambiguous, this
+ * throws a StorageCorruptionError and changes nothing (docs/reference/start-up-checks.md).
  */
 export async function recoverUncheckpointedEvents(
   options: EventRecoveryOptions,
@@ -44,7 +44,7 @@ export async function recoverUncheckpointedEvents(
   return recoveredLog === undefined ? restored : new EventRecovery(options, recoveredLog, restored).run()
 }
 
-/** Returns the error for a single node that finds events of an unknown context, which it may neither use nor ignore by itself. */
+/** Returns the error for a single node that finds events of an unknown context. An operator must decide whether to use or ignore them. */
 export function unknownEventsError(directory: string, context: string): StorageCorruptionError {
   return new StorageCorruptionError(
     `${directory} holds events that are unknown to both the state store and the journal. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Alternatively, start it with myelin.event.take-over-unknown=true, so that ${context} continues with these events but without their snapshots, or move the directory away to start without the events`
@@ -86,7 +86,7 @@ class EventRecovery {
     return this.restored
   }
 
-  /** Whether neither the state store nor the log has a record of the context. */
+  /** Whether the context is unknown to both the state store and the log. */
   get #isUnknown(): boolean {
     return this.restored === undefined && this.#lastIndex === 0
   }
@@ -99,7 +99,7 @@ class EventRecovery {
     return findUncheckpointedTransactions(this.options, this.#from, visit)
   }
 
-  /** Finds the first segment on disk. Retention may have deleted earlier ones, which only the lost state had a record of. */
+  /** Finds the first segment on disk. Retention may have deleted earlier segments, and the record of that was lost with the state. */
   async #firstSegment(): Promise<SegmentCheckpoint> {
     const { fs, directory, suffix } = this.options
     const [segment = 0] = (await fs.list(directory))
@@ -158,8 +158,8 @@ class EventRecovery {
   }
 
   /**
-   * Throws if the events are not of the context's kind, which was lost with the state. A classic context cannot index DCB events. A DCB
-   * context could accept classic events, but that would be an irreversible conversion that the operator did not request.
+   * Throws if the events (classic or DCB) do not match the recreated context, whose original kind was lost with the state. A classic
+   * context cannot index DCB events. A DCB context could accept classic events, but that would be an irreversible, unrequested conversion.
    */
   #checkKind({ hasTags }: UncheckpointedRecords): void {
     const { name, directory, dcb } = this.options
@@ -257,7 +257,7 @@ class EventRecovery {
   }
 }
 
-/** Returns the deletions of all index markers from `segment` onward. Opening the context then rebuilds those indexes from the files. */
+/** Returns delete operations for all index markers from `segment` onward. Opening the context then rebuilds those indexes. */
 async function deleteMarkersFrom(
   store: KeyValueStore,
   keySpace: number,

@@ -41,7 +41,7 @@ export class FeatureRecoveries {
     return undefined
   }
 
-  /** Reconstructs the entry that stored a transaction: the one that a feature claims, or otherwise a plain append. */
+  /** Reconstructs the log entry that stored a transaction. If no feature claims the transaction, the result is a plain append entry. */
   restore(record: TransactionRecord): RestoredEntry {
     const entry =
       this.claim(record) ??

@@ -7,9 +7,9 @@ const KEY = Buffer.of(KeyKind.log)
 const NUMBER_BYTES = 4
 
 /**
- * Verifies that the log is the one that the state store was built from, and records its identity. Throws AXONIQ-9000 for a different log,
- * because its entries do not belong to this state. A new, empty log is accepted with a warning: the old one was lost, or was not on a
- * persistent volume.
+ * Verifies that the state store was built from this log, and records the log's identity. Throws AXONIQ-9000 for a different log, because
+ * its entries do not belong to this state. A new, empty log is accepted with a warning: the old log was lost, or was not on a persistent
+ * volume.
  */
 export async function checkLogIdentity(
   recoveredLog: RecoveredLog,

@@ -2,7 +2,8 @@ import { RECORD_HEADER_BYTES, type TransactionRecord } from '../../../storage/in
 import { hasClassicEvents } from '../append/transaction-scan.js'
 
 /**
- * Maximum size of the lost transactions, which are held in memory. With default settings, less than this accumulates between checkpoints.
+ * Maximum size of the lost transactions, which are held in memory. With default settings, a checkpoint is written before this much data
+ * accumulates.
  */
 const LOST_BYTES_MAX = 256 * 1024 * 1024
 
@@ -11,7 +12,7 @@ export class UncheckpointedRecords {
   firstIndex: number | undefined
   /** Whether any of the transactions was stored by a DCB context. */
   hasTags: boolean | undefined
-  /** The newest transaction at or before the end of the log, which the log must therefore contain. */
+  /** The newest transaction whose log index is not beyond the end of the log. The log must therefore contain it. */
   newestInLog: TransactionRecord | undefined
   /** The transactions beyond the end of the log. Collected only if the log has entries after the checkpoint. */
   readonly lost: TransactionRecord[] = []

@@ -31,8 +31,8 @@ export class ContextRemoval {
 
   /**
    * Deletes a context at an operator's request: destroys its files, log and keys, and then erases their residue in the background. Event
-   * files that cannot be proven to belong to the context are kept, and so is a preserved store. Like the other removals, this is safe to
-   * retry after a failure or a crash.
+   * files that cannot be proven to belong to the context are kept, and so is a preserved store. Like the other removal methods, this is
+   * safe to retry after a failure or a crash.
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
@@ -55,7 +55,7 @@ export class ContextRemoval {
     await this.#halt(definition)
     if (removal.reason === 'superseded') await this.deps.files.requireMounted(definition)
     await this.#writeOutLog(definition).catch((error: unknown) => {
-      // A full disk is tolerable, because the group has every committed entry, unless this replica has been superseded.
+      // Ignore a full disk, because the group has every committed entry. Only a superseded replica may hold entries that the group lacks.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
     })
     const moveFiles = await this.deps.files.prepareQuarantine(definition, { ...removal, isCertain })
@@ -70,8 +70,8 @@ export class ContextRemoval {
   }
 
   /**
-   * Replays the log into the event files. They are first truncated to the checkpoint, which also discards anything that a failed fsync left
-   * behind. Does nothing if the files are corrupt.
+   * Replays the log into the event files. The files are first truncated to the checkpoint, which also discards anything that a failed fsync
+   * left behind. Does nothing if the files are corrupt.
    */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
@@ -89,7 +89,7 @@ export class ContextRemoval {
     }
   }
 
-  /** Returns whether the event files in a context's directory definitely belong to it: it is running on them, or their label matches. */
+  /** Returns whether a context definitely owns the event files in its directory: the context is running, or the label matches. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.deps.running(definition) !== undefined) return true
     const { group, contextId, cluster } = definition
@@ -112,8 +112,8 @@ export class ContextRemoval {
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
     const { sequencer } = this.deps.core
-    // Erase the residue even if the context still exists elsewhere. It may be deleted later, while this node is not in the cluster and
-    // cannot be notified.
+    // Erase the residue even if the context still exists on other nodes. The context may be deleted later, when this node is no longer in
+    // the cluster and cannot be notified.
     await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.deps.running(definition)?.store.closeStreams()
       await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))

@@ -15,11 +15,11 @@ import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
 export const QUARANTINE_DIRECTORY = '_quarantine'
 
 const NOTE = 'note.json'
-/** File name of the note until all of the entry's files have been moved in. */
+/** Name of the metadata file until all of the entry's files have been moved in. */
 const UNFINISHED_NOTE = 'note.unfinished.json'
-/** Name prefix of an entry that was created next to the quarantine directory because the disk was full. Its id ends with the reason. */
+/** Name prefix of an entry that was created next to the quarantine directory on a full disk. Its id ends with the `QuarantineReason`. */
 const SIBLING_PREFIX = `${QUARANTINE_DIRECTORY}.`
-/** Matches the directories that release 0.3.0 and earlier set aside instead of using the quarantine. */
+/** Matches the directories in which release 0.3.0 and earlier kept superseded files, before the quarantine existed. */
 const LEGACY_DIRECTORY = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
 
 export type QuarantineReason =
@@ -29,7 +29,7 @@ export type QuarantineReason =
   | 'unregistered'
   /** Another replica went through quorum-loss recovery, so these files may hold events that the context no longer has. */
   | 'superseded'
-  /** A state transfer replaced the files, but did not bring all of their events. */
+  /** A state transfer replaced the files, but the new state does not include all of their events. */
   | 'replaced'
   /** The files were found without their corresponding state. */
   | 'unclaimed'
@@ -38,7 +38,7 @@ export type QuarantineReason =
 export interface QuarantineMetadata {
   readonly reason: QuarantineReason
   readonly context: string
-  /** The cluster id. Like `contextId` and `member`, it is absent if the owner of the files is uncertain. */
+  /** The cluster id. This field, `contextId` and `member` are absent if the owner of the files is uncertain. */
   readonly cluster?: string | undefined
   readonly contextId?: number | undefined
   readonly member?: number | undefined
@@ -46,14 +46,14 @@ export interface QuarantineMetadata {
   readonly peers?: readonly { readonly host: string; readonly port: number }[] | undefined
 }
 
-/** A quarantined directory together with its note. */
+/** A quarantined directory and its metadata. */
 export interface QuarantineEntry extends QuarantineMetadata {
   /** Name of the entry's directory. */
   readonly id: string
   readonly directory: string
   /** When the files were moved, in milliseconds since the epoch, or 0 if unknown. */
   readonly atMs: number
-  /** Whether all files have been moved in. Also false if the note is lost. */
+  /** Whether all files have been moved in. Also false if the metadata file is lost. */
   readonly isComplete: boolean
 }
 
@@ -65,7 +65,7 @@ export interface QuarantineOptions extends Pick<CoreDeps, 'fs' | 'clock' | 'log'
 
 /**
  * Holds event files that no replica uses, until there is evidence that they can safely be destroyed (ADR 25). Each entry is a directory
- * with a note. Files are moved in by renaming, which needs no free space. All state is on disk.
+ * with a metadata file (the *note*). Files are moved in by renaming, which needs no free space. All state is on disk.
  */
 export class Quarantine {
   readonly #root: string
@@ -74,7 +74,6 @@ export class Quarantine {
     this.#root = join(options.directory, QUARANTINE_DIRECTORY)
   }
 
-  /** Lists all quarantine entries. */
   async list(): Promise<QuarantineEntry[]> {
     const entries: QuarantineEntry[] = []
     for (const id of await this.options.fs.list(this.#root))
@@ -109,8 +108,8 @@ export class Quarantine {
   }
 
   /**
-   * Returns the directory of an unfinished entry for these files: the one that an interrupted attempt left behind, or a new one. The
-   * entry's id starts with `stem`.
+   * Returns the directory of an unfinished entry for these files. Reuses the entry of an interrupted attempt if there is one, and otherwise
+   * creates a new entry. The entry's id starts with `stem`.
    */
   async begin(stem: string, note: QuarantineMetadata, files: readonly string[]): Promise<string> {
     const { fs, clock } = this.options
@@ -151,8 +150,8 @@ export class Quarantine {
   }
 
   /**
-   * Turns a replica's labeled directory into an entry by renaming it, which works even if the disk is too full for a note. Returns false,
-   * and changes nothing, if the directory also holds other files.
+   * Turns a replica's labeled directory into an entry by renaming it, which works even if the disk is too full for a metadata file. Returns
+   * false, and changes nothing, if the directory holds anything other than event files and the label.
    */
   async admitDirectory(directory: string, id: string): Promise<boolean> {
     const { fs, log } = this.options
@@ -165,7 +164,7 @@ export class Quarantine {
     return true
   }
 
-  /** Converts the directories that earlier releases set aside into quarantine entries. */
+  /** Converts the directories in which earlier releases kept superseded files into quarantine entries. */
   async adoptLegacyDirectories(): Promise<void> {
     const { fs, directory } = this.options
     for (const name of await fs.list(directory)) {
@@ -176,7 +175,7 @@ export class Quarantine {
     }
   }
 
-  /** Permanently deletes an entry. The note is deleted last, so that an interrupted purge can be retried with the same evidence. */
+  /** Permanently deletes an entry. Its metadata is deleted last, so that an interrupted purge can be retried with the same evidence. */
   async purge({ directory }: QuarantineEntry, evidence: Justification): Promise<void> {
     const { fs, suffix } = this.options
     assert(
@@ -189,7 +188,7 @@ export class Quarantine {
     await fs.syncDirectory(dirname(directory))
   }
 
-  /** Removes the note from an entry's directory, which may have been moved, and then the directory itself if it is empty. */
+  /** Removes the metadata files from an entry's directory, even if it has left the quarantine. Then removes the directory if empty. */
   async removeNote(directory: string): Promise<void> {
     const { fs } = this.options
     for (const name of [NOTE, UNFINISHED_NOTE, LABEL_FILE]) await fs.remove(join(directory, name))

@@ -25,13 +25,12 @@ export interface QuarantinedRange {
   readonly to: number
 }
 
-/** Describes the events in a quarantine entry. */
 export interface QuarantinedEvents {
   /** One range per non-empty file, in token order. If files are missing in between, the preceding range includes their tokens. */
   readonly ranges: readonly QuarantinedRange[]
   /** The last transaction of the last range. */
   readonly last: TransactionStamp | undefined
-  /** Path of the newest file if it is corrupt, in which case the end of its events is unknown. */
+  /** Set to the path of the newest file if that file is corrupt. The last token of the entry is then unknown. */
   readonly corruptFile?: string
 }
 
@@ -47,7 +46,7 @@ const START = { segment: 0, length: 0, nextToken: 0 }
 export class QuarantineReader {
   constructor(private readonly options: QuarantineReaderOptions) {}
 
-  /** Determines which events an entry holds. It scans the newest non-empty file in full, but reads only the last bytes of the others. */
+  /** Determines which events an entry holds. Scans the newest non-empty file in full, but reads only the last bytes of the other files. */
   async findEvents({ directory }: QuarantineEntry): Promise<QuarantinedEvents> {
     const { fs, suffix, quarantine } = this.options
     const location = { fs, directory, suffix }

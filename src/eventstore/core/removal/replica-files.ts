@@ -23,7 +23,7 @@ import type { Quarantine, QuarantineMetadata, ReplicaDirectory } from './quarant
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
 import { RESTORED_DIRECTORY } from './spare-segments.js'
 
-/** The details of a removal that are recorded in the quarantine note. */
+/** The details of a removal that are recorded in the quarantine metadata. */
 export type RemovalDetails = Pick<QuarantineMetadata, 'reason' | 'member' | 'peers'>
 
 export interface ReplicaFilesOptions extends CoreDeps {
@@ -76,8 +76,8 @@ export class ReplicaFiles {
   }
 
   /**
-   * Creates and labels a new replica's directory, unless it holds files that may belong to another context. Rejects on failure, because
-   * once a deleted context is gone from the cluster metadata, only the label links its state to its directory.
+   * Creates and labels a new replica's directory, unless it holds files that may belong to another context. Rejects on failure, because the
+   * label is essential: after the context is deleted from the cluster metadata, only the label links its state to its directory.
    */
   async labelIfEmpty(definition: ContextDefinition): Promise<void> {
     const { fs, directories } = this.options
@@ -108,7 +108,7 @@ export class ReplicaFiles {
     const { directories, quarantine, log } = this.options
     const replica = await this.locate(definition)
     const { directory } = replica
-    // These entries can no longer be finished, and the quarantine cleanup purges only finished ones.
+    // Purge unfinished entries here: they can no longer be finished, and the quarantine cleanup purges only finished entries.
     for (const entry of await quarantine.listForContext(definition))
       if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
         await quarantine.purge(entry, { kind: 'ordered' })
@@ -139,8 +139,8 @@ export class ReplicaFiles {
   }
 
   /**
-   * Writes a stopped replica's state into a new quarantine entry, so that it can be restored with its snapshots, schedules and tags.
-   * Returns a function that moves the event files there, which must be called once the group is marked as being removed.
+   * Writes a stopped replica's state into a new quarantine entry, so that the replica can be restored with its snapshots, schedules and
+   * tags. Returns a function that moves the event files into the entry. Call that function once the group is marked as being removed.
    */
   async prepareQuarantine(
     definition: ContextDefinition,
@@ -154,7 +154,7 @@ export class ReplicaFiles {
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
-    // If there are no events, only a superseded replica can have data that the others lack, such as a scheduled event.
+    // A replica without events is worth saving only if it was superseded: it may then have data that its peers lack, such as a schedule.
     const isWorthState = isCertain && (files.length > 0 || removal.reason === 'superseded')
     if (isWorthState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
       let target: string | undefined
@@ -162,8 +162,8 @@ export class ReplicaFiles {
         target = await quarantine.begin(stem, note, files)
         await writePreservedStore(definition, { ...this.options, ...replica }, target)
       } catch (error) {
-        // Continue without the state. The group has it too, and removing a member is how operators free a disk or replace a corrupt
-        // replica.
+        // Continue without saving the state. The other members have it too, and removing a member is how operators free a disk or replace a
+        // corrupt replica.
         if (!(error instanceof StorageFullError || error instanceof StorageCorruptionError)) throw error
         if (target !== undefined) await new PreservedState({ ...replica, directory: target }).remove()
         log.warn(

@@ -9,10 +9,11 @@ export const LABEL_FILE = 'replica.json'
 const NEXT_LABEL_FILE = 'replica.json.next'
 
 /**
- * Identifies the owner of a directory's event files, even after the state store and the cluster metadata have forgotten it. Stored as JSON.
+ * Identifies the context that owns a directory's event files, even after that context is gone from the state store and the cluster
+ * metadata. Stored as JSON.
  */
 export interface ReplicaLabel {
-  /** The cluster id. Together with `contextId`, it identifies a context among all that have ever existed. */
+  /** The cluster id. The pair of `cluster` and `contextId` is unique among all contexts that have ever existed. */
   readonly cluster: string
   readonly contextId: number
   readonly name: string
@@ -28,8 +29,8 @@ interface Location {
 }
 
 /**
- * Returns a directory's label, or undefined if it has no valid one. A label can lead to erasure, so it is valid only if its checksum
- * matches and the directory still has its original name. A copy that an operator has made under another name is not a replica.
+ * Returns a directory's label, or undefined if it has no valid label. A label can cause files to be erased, so it is valid only if its
+ * checksum matches and the directory still has its original name. This protects copies that an operator has made under another name.
  */
 export async function readLabel(location: Location): Promise<ReplicaLabel | undefined> {
   const label = await readMovedLabel(location)

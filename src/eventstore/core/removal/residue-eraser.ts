@@ -15,9 +15,7 @@ import {
 export interface ResidueEraserOptions
   extends Pick<CoreDeps, 'store' | 'schema' | 'sequencer' | 'clock' | 'log'> {
   readonly checkpointer: Checkpointer
-  /**
-   * Returns whether a backup or a transfer is reading the state store. Their iterators prevent deleted values from being compacted away.
-   */
+  /** Returns whether a backup or a transfer is reading the state store. Its iterators stop compaction from erasing deleted values. */
   readonly isCopying: () => boolean
 }
 
@@ -25,7 +23,7 @@ interface Task {
   readonly name: string
   /** Whether the context's keys and log have been deleted, so that only their residue remains. */
   isReady: boolean
-  /** Whether the only remaining step is to reopen the storage engine, which is done once for all such tasks. */
+  /** Whether the only remaining step is to reopen the storage engine. A single reopen completes all tasks in this state. */
   isCompacted?: boolean
 }
 
@@ -37,7 +35,7 @@ interface Pass {
 
 const PREFIX = Buffer.of(KeyKind.erasure)
 const POLL_MS = 500
-/** Minimum time between passes. Each pass starts a new journal file, so contexts that are deleted in quick succession should share one. */
+/** Minimum time between passes. Each pass starts a new journal file, so contexts deleted in quick succession should share a pass. */
 const PAUSE_MS = 5000
 const REPORT_AFTER_MS = 30_000
 
@@ -84,14 +82,14 @@ export class ResidueEraser {
   }
 
   /**
-   * Records a pending erasure, runs `remove`, which must delete the context's keys and log, and then erases their residue in the
+   * Records a pending erasure, and runs `remove`, which must delete the context's keys and log. Their residue is then erased in the
    * background.
    */
   async eraseAfter(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)
     const key = contextBucket(KeyKind.erasure, contextId)
-    // The next checkpoint fsyncs this. Until then, a restart finds the removal in the _admin log.
+    // The next checkpoint fsyncs this key. After a crash before that, the removal is still found in the _admin log.
     await writeKey(this.options.store, key, Buffer.from(name, 'utf8'), { sync: false }).catch(
       (error: unknown) => {
         // On a full disk, continue anyway, because the removal frees space.
@@ -125,7 +123,7 @@ export class ResidueEraser {
     else this.resume()
   }
 
-  /** Continues the current pass, or starts a new one. Returns a description of what is blocking it, if anything. */
+  /** Continues the current pass, or starts a new pass. Returns the reason why the pass is blocked, or undefined if it is not. */
   async #advance(): Promise<string | undefined> {
     const { store, sequencer, checkpointer, isCopying, clock } = this.options
     const tasks = new Map([...this.#tasks].filter(([, task]) => task.isReady && !task.isCompacted))

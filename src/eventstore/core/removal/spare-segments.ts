@@ -13,14 +13,14 @@ import type { Quarantine } from './quarantine.js'
 /** Subdirectory of a context into which operators copy event files from a backup, to replace offloaded segments that are lost. */
 export const RESTORED_DIRECTORY = 'restored'
 
-/** How long a source is reused for reads from other nodes. A source lists its files only once, and caches where it found records. */
+/** How long a record source is reused for reads from peers. A source lists its files only once, and caches the locations of records. */
 const SOURCE_REUSE_MS = 10_000
 
 export interface SpareSegmentsOptions extends Pick<CoreDeps, 'fs' | 'clock'> {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly quarantine: Quarantine
-  /** Returns the directory of a context's running replica, whose files are not spare, or undefined if none is running on this node. */
+  /** Returns the directory of a context's running replica, or undefined if none is running. The files in that directory are not spare. */
   readonly inUse: (context: string) => string | undefined
 }
 
@@ -40,7 +40,7 @@ export interface SpareSegmentsOptions extends Pick<CoreDeps, 'fs' | 'clock'> {
 export class SpareSegments {
   /** `bytes` counts the bytes read from spare files for repairs and offloaded reads, on behalf of any node. */
   readonly stats = { bytes: 0 }
-  /** For each context, the directory that served the last read. It is tried first, because its views have already verified that segment. */
+  /** For each context, the directory that served the last read. It is tried first, because its `views` have verified that segment. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: VirtualSegments }>()
   /** The result of `sources` that `sourceAt` has cached. */
   #listed:
@@ -91,9 +91,9 @@ export class SpareSegments {
   }
 
   /**
-   * Lists the files that the running replica may rename over its stubs, which needs no free space: those in the `restored` subdirectory and
-   * in complete quarantine entries. Files of preserved stores are excluded, because those stores must stay intact. `segment` is parsed from
-   * the file name, and is not verified.
+   * Lists the files that the running replica may rename over its stubs, which needs no free space. They come from the `restored`
+   * subdirectory and from complete quarantine entries. Files of preserved stores are excluded, because those stores must stay intact.
+   * `segment` is parsed from the file name, and is not verified.
    */
   async listMovable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
     const { fs, suffix, quarantine, inUse } = this.options

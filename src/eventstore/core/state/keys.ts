@@ -4,9 +4,9 @@ import type { KeyRange, KeyValueBatch, KeyValueStore } from '../../../storage/in
 /**
  * The kinds of keys that the core keeps in the state store. Features add their own kinds.
  *
- * A key consists of a bucket and a suffix, which orders the items within the bucket. A bucket is the kind and the key space, followed, for
- * per-aggregate data, by the length of the aggregate id and the id. Each context has two key spaces: one holds its state, and the other is
- * either empty or receives the state that will replace it.
+ * A key consists of a bucket and a suffix, which orders the items within the bucket. A bucket consists of the kind and the key space, plus
+ * the length-prefixed aggregate id for per-aggregate data. Each context has two key spaces: one holds the current state, and the other is
+ * either empty or receives the incoming state of a transfer.
  */
 export const KeyKind = {
   /** Bucket: one aggregate. Suffix: first token of an extent. Value: file positions of the aggregate's events in that extent. */
@@ -79,7 +79,7 @@ export function decodeOrdered(bytes: Buffer, offset = 0): number {
   return bytes.readUInt32BE(offset) * 0x1_0000_0000 + bytes.readUInt32BE(offset + 4)
 }
 
-/** Returns the key of a kind whose suffix is a token. */
+/** Returns the key for a token, for the key kinds that use a token as their suffix. */
 export function tokenKey(kind: number, keySpace: number, token: number): Buffer {
   return Buffer.concat([contextBucket(kind, keySpace), encodeOrdered(token)])
 }

@@ -5,8 +5,8 @@ import { bucketRange, contextBucket, firstKeySpace, KeyKind, otherKeySpace, pref
 const PURGE_BATCH = 1000
 
 /**
- * Deletes every key in these key spaces. Any keys that a crash leaves behind are deleted when the context is reopened. Most of the key
- * spaces are empty at that point, and a single seek skips over all consecutive empty ones.
+ * Deletes every key in these key spaces. If a crash interrupts this, the purge is repeated when the context is reopened. Most key spaces
+ * are empty at that point, so the scan skips each run of empty key spaces with a single seek.
  */
 export async function purgeKeySpaces(
   store: KeyValueStore,
@@ -33,7 +33,7 @@ export async function hasKeys(
   return false
 }
 
-/** Returns the first key space, from the first to the last of `sorted`, that has a key of this kind. It need not be in `sorted`. */
+/** Returns the lowest key space within the bounds of `sorted` that has a key of this kind. The result may be absent from `sorted`. */
 async function firstUsed(
   store: KeyValueStore,
   kind: number,
@@ -65,7 +65,7 @@ export async function listKeys(store: KeyValueStore, range: KeyRange): Promise<B
   return keys
 }
 
-/** Deletes whole key spaces from the state store. One purge runs at a time, and waiting requests are batched into the next one. */
+/** Deletes whole key spaces from the state store. One purge runs at a time, and waiting requests are batched into the next purge. */
 export class KeySpacePurger {
   readonly #mutex = new Mutex()
   readonly purge = batched<number>(this.#mutex, keySpaces =>

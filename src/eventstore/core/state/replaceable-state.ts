@@ -36,9 +36,7 @@ export class ReplaceableState<State> implements LiveState<State> {
     return this.#refusal
   }
 
-  /**
-   * Rejects all reads from now on, including those in flight, because some of the state may already be gone and their results incomplete.
-   */
+  /** Rejects all reads from now on. In-flight reads fail too, because the state may be partly deleted and their results incomplete. */
   close(message: string): void {
     this.#refusal ??= new ServerError('AXONIQ-6000', message)
   }

@@ -15,14 +15,14 @@ export class SegmentFlush {
     private readonly options: ContextOptions
   ) {}
 
-  /** Whether the disk is full and more than `unwrittenBytesMax` is unwritten. A leader must then reject appends. */
+  /** Whether the disk is full and more than `unwrittenBytesMax` bytes are waiting to be written. A leader must then reject appends. */
   get isBehind(): boolean {
     return this.#isDiskFull && this.segments.unwrittenBytes > this.options.unwrittenBytesMax
   }
 
   /**
-   * Flushes the segments. Never rejects: on a full disk the journal still has the events and the next call retries, and the segments report
-   * I/O errors themselves.
+   * Flushes the segments, and never rejects. If the disk is full, the journal still has the events, and the next call retries. The segments
+   * report I/O errors themselves.
    */
   #run(): Promise<void> {
     this.#flushing ??= this.segments

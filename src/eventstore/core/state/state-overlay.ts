@@ -25,19 +25,19 @@ export interface OverlayItem {
 }
 
 const ENTRY_OVERHEAD_BYTES = 120
-/** Shared by all contexts of a state store, which caps its open iterators. Exceeding that cap in `prepare` would stop a group. */
+/** Limit for all contexts of a state store together. The store caps its open iterators, and hitting that cap in `prepare` stops a group. */
 const CONCURRENT_RANGES_MAX = 128
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
 /**
- * A write buffer that holds the changes since the last checkpoint in layers on top of the state store. Reads see the newest value in
- * either. A checkpoint freezes the top layer, writes it to the store, and drops it from memory, so the store always holds exactly the state
- * of a checkpoint.
+ * A write buffer that holds the changes since the last checkpoint, in layers on top of the state store. Reads see the newest value, whether
+ * it is in the buffer or in the store. A checkpoint freezes the top layer, writes it to the store, and drops it from memory, so the store
+ * always holds exactly the state of a checkpoint.
  */
 export class StateOverlay {
   /**
-   * Checksum of the keys that have been put or deleted since it was last reset to 0. It excludes the key space, which differs between
-   * replicas, and the values, some of which contain error messages or JSON that may differ between releases.
+   * Checksum of the keys that have been put or deleted since this field was last reset to 0. The key space is excluded because it differs
+   * between replicas. Values are excluded because some contain error messages or JSON that may differ between releases.
    */
   changesDigest = 0
   #layers: Layer[] = [newLayer()]
@@ -83,7 +83,7 @@ export class StateOverlay {
     return this.#slots.run(() => this.#readRange(bucket, range))
   }
 
-  /** Reads the buffer before the store, so that no item is missed if a checkpoint moves it in between. */
+  /** Reads the buffer before the store, so that no item is missed if a checkpoint moves it from the buffer to the store meanwhile. */
   async #readRange(bucket: Buffer, range: OverlayRange): Promise<OverlayItem[]> {
     const inMemory = this.#memoryItems(bucket, range)
     const limit = range.limit ?? Number.POSITIVE_INFINITY

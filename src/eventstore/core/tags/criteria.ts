@@ -23,7 +23,7 @@ export interface Condition extends Selection {
   readonly bytes: Buffer
 }
 
-/** How far a condition has been checked. It counts only applied entries, so it means the same on every member. */
+/** How far a condition has been checked. The values are derived from applied entries only, so they mean the same on every member. */
 export interface CheckProgress {
   /** No event before this token violated the condition. */
   readonly head: number
@@ -41,7 +41,7 @@ export interface MatchedEvent {
 export interface DeletedEvents {
   /** Whether deleted events must be taken into account. False if there are none, or if the context is configured to ignore them. */
   readonly areRelevant: boolean
-  /** Returns an upper bound for the token of the last deleted event that matches, or undefined if none at or after `from` matches. */
+  /** Returns an upper bound for the token of the last matching deleted event, or undefined if there is no match at or after `from`. */
   lastMatch(criteria: Criteria, from: number, slicer: TimeSlicer): Promise<number | undefined>
   /** Returns the error for a read that would have included the deleted event at `token`. `subject` describes what is being read. */
   readError(subject: string, token: number): ServerError

@@ -3,9 +3,9 @@ import { FieldReader, readAggregateKey, readPayloadType } from '../../../wire/in
 import { isTagged, withoutMarker } from '../append/stored-event.js'
 
 /**
- * An index term: an event's name, or one of its tags, as a latin1 string with one byte per character. A name has one field. A tag has two,
- * the value and then the key, so that all tags with the same value sort together. A field is `u8 length, bytes`, or `0xff, SHA-256` if it
- * is longer than 200 bytes.
+ * An index term: an event's name, or one of its tags, as a latin1 string with one byte per character. A name term has one field. A tag term
+ * has two fields, the value and then the key, so that all tags with the same value sort together. A field is `u8 length, bytes`, or `0xff,
+ * SHA-256` if it is longer than 200 bytes.
  */
 export type Term = string
 
@@ -53,7 +53,7 @@ export function keyField(term: Term): string {
   return term.slice(1 + (length === HASHED ? HASH_BYTES : length))
 }
 
-/** Returns the key of a tag, or undefined if the term holds only its hash. */
+/** Returns the key of a tag, or undefined if the term holds only the hash of the key. */
 export function decodeTagKey(tag: Term): Buffer | undefined {
   return decodeKeyField(keyField(tag))
 }

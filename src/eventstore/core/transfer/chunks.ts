@@ -2,7 +2,7 @@ import { ServerError } from '../../../wire/index.js'
 
 /**
  * One chunk of a state transfer, at most 1 MiB. A segment chunk is `u8 1, u32 index in the manifest, u48 offset`, followed by file bytes. A
- * range chunk is `u8 2, u8 flags, u32 length, end key`, followed by the range's items, unless the receiver keeps its own.
+ * range chunk is `u8 2, u8 flags, u32 length, end key`, followed by the range's items unless the receiver already has them.
  */
 export type TransferChunk = SegmentChunk | RangeChunk
 

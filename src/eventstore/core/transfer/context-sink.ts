@@ -15,16 +15,16 @@ import { decodeManifest, encodeInventory, type TransferManifest } from './manife
 import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
 
-/** The data received so far, staged where no reader can see it. After an interrupted transfer, it is kept for the next attempt. */
+/** The data received so far, staged out of sight of readers. After an interrupted transfer, the data is kept for the next attempt. */
 export interface Staging {
   readonly segments: SegmentStaging
   readonly state: StateStaging
 }
 
 export interface ContextSinkOptions {
-  /** The state that the received one will replace. */
+  /** The current state, which the received state will replace. */
   readonly current: ContextState
-  /** If set, these files are reused instead of those of `current`. */
+  /** If set, the transfer reuses these files instead of the files of `current`. */
   readonly returned: ReturnedFiles | undefined
   readonly staging: Staging
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
@@ -149,9 +149,9 @@ export class ContextSink implements StateSink {
 }
 
 /**
- * Returns the first tokens of the segments that this node accepts as stubs. A member that must store them fetches them later. A stub never
- * replaces one of this node's sealed files, even if that file differs or is corrupt, because it may be the last copy. The same applies to a
- * peer's segment that ends within this node's active segment, since the two nodes may have different segment boundaries.
+ * Returns the first tokens of the segments that this node accepts as stubs. A member that must store the full segments fetches them later.
+ * A stub never replaces one of this node's sealed files, even if that file differs or is corrupt, because the file may be the last copy.
+ * The nodes may have different segment boundaries, so a stub that ends within this node's active segment is not accepted either.
  */
 function chooseStubs(
   manifest: TransferManifest,

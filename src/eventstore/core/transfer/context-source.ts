@@ -9,12 +9,12 @@ import { KeySpaceScan } from './key-space-scan.js'
 import { decodeInventory, encodeManifest, MANIFEST_FORMAT_DEFAULT } from './manifest.js'
 
 const CHUNK_BYTES = 512 * 1024
-/** Well below the receiver's timeout for a silent sender. */
+/** Maximum wait for a file to be verified. It is well below the time after which the receiver gives up on a silent sender. */
 const VERIFY_MS_MAX = 5000
 
 /**
- * Sends a context's state, as of its latest checkpoint, to a peer. Appends and later checkpoints do not affect it: files change only beyond
- * the lengths in the manifest, and the iterators read a snapshot of the keys.
+ * Sends a context's state, as of its latest checkpoint, to a peer. Appends and later checkpoints do not affect the transfer: files change
+ * only beyond the lengths in the manifest, and the iterators read a snapshot of the keys.
  */
 export class ContextSource implements StateSource {
   readonly position: GroupPosition
@@ -91,8 +91,8 @@ export class ContextSource implements StateSource {
   }
 
   /**
-   * Verifies a file, but does not wait for a slow check. The receiver verifies each file too, and the next attempt will know of any
-   * corruption.
+   * Verifies a file, but waits at most `VERIFY_MS_MAX` for the result. This is safe because the receiver verifies each file too. If the
+   * check finds corruption later, the next transfer attempt sees that result.
    */
   async #awaitIntact({ verify, isIntact, path }: PinnedSegment): Promise<void> {
     await withTimeout({ clock: this.options.clock, timeoutMs: VERIFY_MS_MAX }, () => verify().catch(() => {}))

@@ -22,7 +22,7 @@ export interface TransferableContext {
   readonly state: ContextState
   /** Resolves when the keys of the previous state have been deleted. */
   purged(): Promise<void>
-  /** Atomically replaces this node's state with the received one. */
+  /** Atomically replaces this node's state with the received state. */
   install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void>
 }
 
@@ -33,7 +33,7 @@ export interface ContextTransferOptions {
 }
 
 const SOURCES_MAX = 4
-/** A state with at most this many bytes of events counts as small, and does not queue behind large transfers. */
+/** A state with at most this many bytes of events is considered small, and its transfer does not queue behind large transfers. */
 const SMALL_BYTES_MAX = 4 * 1024 * 1024
 /** How long the staged data of an interrupted transfer is kept for the next attempt. */
 const STAGING_RETENTION_MS = 10 * 60_000
@@ -43,7 +43,7 @@ export class ContextTransfer implements StateTransfer {
   #openSources = 0
   #staging: Staging | undefined
   #sink: ContextSink | undefined
-  /** Releases the hold that stops retention from removing the local files that an incoming state was compared with. */
+  /** Lets retention remove local files again. Retention is paused during an incoming transfer, which may reuse those files. */
   #releaseOwn = () => {}
   readonly #discards = new Mutex()
   #discardTimer: Timer | undefined

@@ -13,8 +13,8 @@ import type { SegmentStaging } from './segment-staging.js'
 
 /**
  * Throws a `ForkedStateError` unless the received segments contain this replica's last transaction, with the same tokens, log index, term
- * and time. These fields do not depend on segment sizes or transformations. Usually nothing has to be read, because the received segment
- * was built on top of this replica's own bytes.
+ * and time. These fields do not depend on segment sizes or transformations. Usually no file has to be read, because the staged segment
+ * started as a copy of this replica's own file.
  *
  * The check passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
  */

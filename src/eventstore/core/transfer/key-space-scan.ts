@@ -7,7 +7,7 @@ import type { KeyRangeDigest } from './manifest.js'
 
 type Item = readonly [key: Buffer, value: Buffer]
 
-/** Target size of a range. A range ends with the item that reaches this size. */
+/** Target size of a range. A range ends with the first item that brings it to this size. */
 const RANGE_BYTES = 512 * 1024
 /** Maximum bytes of items in a chunk. The remainder leaves space for the longest key. */
 const CHUNK_ITEM_BYTES_MAX = CHUNK_BYTES_MAX - 256 * 1024
@@ -15,7 +15,7 @@ const CHUNK_ITEM_BYTES_MAX = CHUNK_BYTES_MAX - 256 * 1024
 const COMPARED_BYTES_MAX = 4 * RANGE_BYTES
 const NOTHING = Buffer.alloc(0)
 
-/** Strips the key space from a key, leaving the kind and the rest. Relative keys sort in the same order as absolute ones. */
+/** Strips the key space from a key, which makes it a relative key. Relative keys sort in the same order as absolute keys. */
 export function relativeKey(key: Buffer): Buffer {
   return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
 }
@@ -33,7 +33,7 @@ export function rangeDigest(items: Buffer): string {
 /** A single-use scan over all keys of a key space, as they were when the scan was created. */
 export class KeySpaceScan {
   readonly #iterators: AsyncIterator<Item>[]
-  /** The first read of each iterator, until it is consumed. */
+  /** The pending first read of each iterator. An element is cleared once its result has been consumed. */
   #firsts: (Promise<IteratorResult<Item>> | undefined)[] | undefined
   #peeked: Item | undefined
   #current = 0
@@ -53,8 +53,8 @@ export class KeySpaceScan {
   }
 
   /**
-   * Yields all items, grouped into ranges. The items of a range that is identical on the receiver are omitted. No yielded range crosses a
-   * boundary of the receiver's ranges.
+   * Yields all items, grouped into ranges. If the receiver already has an identical range, its items are omitted. The yielded ranges never
+   * cross a boundary between the receiver's ranges.
    */
   async *chunks(have: readonly KeyRangeDigest[]): AsyncGenerator<RangeChunk> {
     let at: Buffer = NOTHING
@@ -109,7 +109,7 @@ export class KeySpaceScan {
     return { items, last }
   }
 
-  /** Starts all iterators concurrently, because most kinds have no keys. */
+  /** Returns the next item. The first call starts all iterators concurrently, because most key kinds have no keys. */
   async #next(): Promise<IteratorResult<Item>> {
     if (this.#firsts === undefined) {
       this.#firsts = this.#iterators.map(iterator => iterator.next())

@@ -32,7 +32,7 @@ export const MANIFEST_FORMAT_DEFAULT = 2
 /** The highest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
 export const MANIFEST_FORMAT_MAX = 3
 
-/** Maximum number of ranges in an inventory. The keys beyond them are sent again. */
+/** Maximum number of ranges in an inventory. The keys of any further ranges are sent again. */
 const RANGES_MAX = 8192
 const RANGE_KEY_BYTES_MAX = 2 * 1024 * 1024
 

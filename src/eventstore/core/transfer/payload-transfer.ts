@@ -21,9 +21,7 @@ const CHUNK_BYTES = 512 * 1024
 const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/**
- * State transfer for a state machine whose entire state is its checkpoint payload. The payload is small, so each attempt resends all of it.
- */
+/** State transfer for a state machine whose entire state is its small checkpoint payload. Each attempt resends the whole payload. */
 export class PayloadTransfer implements StateTransfer {
   /** Entry digests are kept for fork detection, because a payload reveals nothing about the entries that produced it. */
   readonly recentDigestsMax = 256

@@ -23,15 +23,15 @@ export function stagingDirectoryName(number: number): string {
   return INCOMING + number
 }
 
-/** Returns the number of the next staging directory, which differs from the one that the checkpoint refers to. */
+/** Returns the number of the next staging directory. It differs from the number of the directory that the checkpoint refers to. */
 export function nextStagingNumber(installed: InstalledSegments | undefined): number {
   return installed === undefined ? 1 : Number(installed.directory.slice(INCOMING.length)) + 1
 }
 
 /**
- * Moves the files of an installed state into the context's directory, and removes the event files that do not belong to that state. A file
- * is quarantined instead if the new state has only stubs for some of its events. The stored checkpoint has already committed the state, so
- * this is idempotent and safe to retry after a crash.
+ * Moves the files of an installed state into the context's directory, and removes the event files that do not belong to that state. If the
+ * new state has only stubs for some of an old file's events, that file is quarantined rather than deleted. The stored checkpoint has
+ * already committed the state, so this is idempotent and safe to retry after a crash.
  */
 export async function finishInstall(
   location: ReplicaDirectory,
@@ -51,7 +51,7 @@ export async function finishInstall(
 
   const own = await tokensIn('')
   const retained = new Set(installed.segments.filter(segment => !arriving.has(segment)))
-  // Earlier segments are left to retention. Later ones were created after the install, and the log may have lost their events.
+  // Retention deletes the segments before the state. Those after it are newer than the install, and the log may have lost their events.
   const isOutgoing = (segment: number) =>
     arriving.has(segment) ||
     (!retained.has(segment) && segment >= installed.segments[0]! && segment < segments.nextToken)
@@ -89,7 +89,6 @@ export async function removeStagingDirectories({ fs, directory, suffix }: Segmen
   }
 }
 
-/** Returns whether a file name is that of a staging directory. */
 export function isStagingDirectory(name: string): boolean {
   return STAGING_DIRECTORY.test(name)
 }

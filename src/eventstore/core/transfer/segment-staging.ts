@@ -98,7 +98,7 @@ export class SegmentStaging {
     return this.offered.every((segment, manifestIndex) => this.#isPresent(segment, manifestIndex))
   }
 
-  /** Returns whether the fully received state is known to contain every byte of a local segment, because it was built on top of it. */
+  /** Returns whether the received state is known to contain every byte of a local segment, because it reused or extended that segment. */
   continues(mine: SegmentSummary): boolean {
     if (this.offered.some(offered => isSameSegment(offered, mine))) return true
     const staged = this.#staged.get(mine.segment)
@@ -166,8 +166,8 @@ export class SegmentStaging {
   }
 
   /**
-   * Seeds the staged file from the local segment, which normally has the same records as the peer's. If it does not, verifying the complete
-   * file detects the mismatch.
+   * Seeds the staged file from the local segment, which normally has the same records as the peer's segment. If the records differ, the
+   * verification of the complete file detects the mismatch.
    */
   async #copyOwn(offered: SegmentSummary, mine: SegmentSummary): Promise<void> {
     const length = Math.min(mine.dataLength, offered.dataLength)

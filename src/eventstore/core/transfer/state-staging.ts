@@ -75,9 +75,7 @@ export class StateStaging {
     this.#done.push({ start, end, digest: rangeDigest(items) })
   }
 
-  /**
-   * Deletes all previously staged keys in `(start, end]`, including those of ranges that an interrupted attempt only partially replaced.
-   */
+  /** Deletes all previously staged keys in `(start, end]`, including keys in ranges that an interrupted attempt partly replaced. */
   async #removeEarlier(start: Buffer, end: Buffer): Promise<void> {
     while (this.#nextEarlier < this.#earlier.length && !isAbove(this.#earlier[this.#nextEarlier]!, end))
       this.#nextEarlier++

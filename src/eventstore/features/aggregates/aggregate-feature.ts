@@ -84,8 +84,8 @@ export class AggregateApi {
         from = snapshot.sequenceNumber + 1
       }
     }
-    // Capture the boundary before reading the classic events. If the context were converted during that read, the last classic events would
-    // otherwise be skipped.
+    // Read `classicEnd` before the classic events. Otherwise, if the context were converted to DCB during the read, the last classic events
+    // would be skipped.
     const { classicEnd } = this.state.current
     const end = Math.min(to, store.lastToken()) + 1
     if (classicEnd === undefined || from < classicEnd) {
@@ -105,10 +105,7 @@ export class AggregateApi {
     }
   }
 
-  /**
-   * Yields the events of an aggregate in a DCB context, starting at `fromToken`. Includes their tokens, so that callers can show their
-   * tags.
-   */
+  /** Yields an aggregate's events in a DCB context from `fromToken` on. Includes their tokens, so that callers can look up the tags. */
   async *eventsWithTokens(aggregateId: string, fromToken: number): AsyncGenerator<AggregateEvent[]> {
     await this.store.caughtUp()
     let next = fromToken
@@ -121,9 +118,7 @@ export class AggregateApi {
     }
   }
 
-  /**
-   * Returns the first sequence number that retention has not deleted from an aggregate in a classic context, or 0 if nothing was deleted.
-   */
+  /** Returns an aggregate's first remaining sequence number in a classic context, or 0 if retention has deleted none of its events. */
   async firstRemainingSequence(aggregateId: string): Promise<number> {
     return isValidAggregateId(aggregateId)
       ? this.state.read(state => firstRemainingSequence(state.context, aggregateId))

@@ -22,7 +22,7 @@ export interface AggregateRange {
 export type AggregateSource = Pick<StateServices, 'index' | 'segments' | 'options'>
 
 const EVENTS_PER_READ = 128
-/** How long after a read its events are assumed to remain in the operating system's page cache. */
+/** How long events are assumed to remain in the operating system's page cache after they have been read. */
 const PAGE_CACHE_MS = 60_000
 const BYTES_PER_READ = 512 * 1024
 
@@ -96,7 +96,7 @@ export async function firstRemainingSequence(
   return remaining
 }
 
-/** The read must fail, because an application that received only the remaining events would silently rebuild the wrong state. */
+/** Creates the error for a read of deleted events. Returning only the remaining events would silently rebuild the wrong state. */
 function eventsDeletedError(aggregateId: string, remaining: number): ServerError {
   return new ServerError(
     'AXONIQ-9000',

@@ -27,7 +27,7 @@ export interface EventSearch {
   events(from: number, to: number, onDeleted?: (from: number) => Promise<void>): AsyncIterable<MatchedEvent[]>
 }
 
-/** Looks up what the tombstones record about deleted aggregate events. */
+/** Looks up deleted aggregate events in the tombstones that retention has left. */
 export interface DeletedAggregates extends DeletedEvents {
   aggregateType(id: Buffer): Promise<Buffer | undefined>
   keysWithValue(value: Buffer, from: number): Promise<Buffer[]>

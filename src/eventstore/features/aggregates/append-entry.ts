@@ -11,7 +11,8 @@ export const AggregateEntry = {
 const COUNT_BYTES = 4
 
 /**
- * Encodes a transaction as a log entry. The events are copied only once: both the journal and the segment file are written from the result.
+ * Encodes a transaction as a log entry. The events are copied only once, because the journal and the segment file are both written from the
+ * returned buffer.
  */
 export function encodeAppendEntry(header: EntryHeader, events: readonly Buffer[]): Buffer {
   const entry = encodeEventFrames(events, ENTRY_HEADER_BYTES + COUNT_BYTES)

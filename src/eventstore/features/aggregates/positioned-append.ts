@@ -47,7 +47,7 @@ interface CheckFailed {
 /**
  * Executes one EventStore.AppendEvent call in a DCB context, using optimistic concurrency control. The append fails if one of its
  * aggregates already has an event at or after the first sequence number being appended. This class checks each aggregate up to the current
- * head. Any later event in one of the aggregates is a conflict, so a single append condition covers the rest.
+ * head. Any event that is added to these aggregates afterwards is a conflict, which a single append condition detects.
  */
 export class PositionedAppend {
   /** The aggregate types that the transaction declares, by aggregate id. */
@@ -75,7 +75,7 @@ export class PositionedAppend {
     const request = { condition, events: events.map(encodePositioned) }
     const outcome = await appends.append(request, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
-    // The conflicting event has been applied by now, so checking again throws an error that names its aggregate.
+    // The conflicting event has been applied by now, so a second check throws an error that names the affected aggregate.
     await this.#check()
     throw new ServerError(
       'AXONIQ-2000',
@@ -125,8 +125,8 @@ async function checkSequence(
   const { start, head, id } = aggregate
   const refusal = (highest: number) =>
     invalidSequenceError({ aggregateId: id.toString(), expected: highest + 1, actual: first })
-  // A sequence number beyond the head could pass the check twice. Always allow 1, because Axon Framework 5.0.0 starts at 1 even in an empty
-  // context (AxonFramework#4437).
+  // Reject a sequence number beyond the head, because two appends with that number could both pass the check. Always allow 1, because Axon
+  // Framework 5.0.0 starts at 1 even in an empty context (AxonFramework#4437).
   if (first > Math.max(1, head)) return { refusal: refusal(await aggregate.highestSequence()) }
   const token = await aggregate.lastToken(types, first)
   if (token !== undefined) return { refusal: refusal(token), conflict: { token, marker: first } }
@@ -135,8 +135,8 @@ async function checkSequence(
 }
 
 /**
- * Checks the type declared by an aggregate's first append. If the events that the client has read are tagged only with other keys,
- * declaring this type would silently drop them from the aggregate.
+ * Checks the aggregate type of the first append that declares one. If the events that the client has read are tagged only with other keys,
+ * declaring this type would silently drop those events from the aggregate.
  */
 async function checkType(
   aggregate: TaggedAggregate,

@@ -35,8 +35,8 @@ export class SequenceCheck {
   }
 
   /**
-   * Releases the reservations once the transaction's outcome is known. If it failed, the transactions that build on it will fail in `apply`
-   * too, so the whole reservation is dropped and later transactions are checked against the applied state.
+   * Releases the reservations once the transaction's outcome is known. If the transaction failed, in-flight transactions that depend on it
+   * will fail in `apply` too. The whole reservation is then dropped, and later transactions are checked against the applied state.
    */
   release(reserved: TransactionReservations, failed: boolean): void {
     for (const [id, reservation] of reserved) {

@@ -23,7 +23,7 @@ export interface AggregateEvent {
 export class TaggedAggregate {
   readonly id: Buffer
   readonly head: number
-  /** The token from which events are looked up by tag. */
+  /** Events at or after this token are looked up by tag. Earlier events are classic. */
   readonly start: number
 
   constructor(
@@ -37,8 +37,8 @@ export class TaggedAggregate {
   }
 
   /**
-   * Looks up the events with `from` ≤ token < `to` by tag, and yields them in batches like `TagSearch.events`. If retention has deleted one
-   * of them, throws AXONIQ-9000 unless `deleted` is `skip`.
+   * Looks up the events with `from` ≤ token < `to` by tag, and yields them in batches like `TagSearch.events`. If retention has deleted any
+   * of these events, throws AXONIQ-9000 unless `deleted` is `skip`.
    */
   async *events(
     from: number,
@@ -79,7 +79,7 @@ export class TaggedAggregate {
     return (await this.#search(types).last(at, this.head)) ?? this.#lastDeleted(types, at)
   }
 
-  /** Returns whether a lookup by tag finds an event with `from` ≤ token < `to`. Deleted events count, but `to` does not apply to them. */
+  /** Returns whether a lookup by tag finds an event with `from` ≤ token < `to`, or a deleted event anywhere at or after `from`. */
   async hasTagged(types: readonly Buffer[], from: number, to: number): Promise<boolean> {
     return (
       ((await this.#search(types).first(from, to)) ?? (await this.#lastDeleted(types, from))) !== undefined
@@ -113,8 +113,8 @@ export class TaggedAggregate {
   }
 
   /**
-   * Returns the types declared by the last classic event, by the first event appended through the aggregate API after it, and by the last
-   * deleted event.
+   * Returns the aggregate types declared by three events: the last classic event, the first later event that was appended through the
+   * aggregate API, and the last deleted event.
    */
   async declaredTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
@@ -136,7 +136,7 @@ export class TaggedAggregate {
     return this.state.deps.dcb.search(this.#criteria(types), this.slicer)
   }
 
-  /** Call this after searching the remaining events, so that it also covers events deleted during that search. */
+  /** Call this after searching the remaining events, so that the result also covers events deleted during that search. */
   #lastDeleted(types: readonly Buffer[], from: number): Promise<number | undefined> | undefined {
     if (from >= this.state.context.segments.firstToken) return undefined
     return this.#tombstones.lastMatch(this.#criteria(types), from, this.slicer)
@@ -154,7 +154,6 @@ export class TaggedAggregate {
   }
 }
 
-/** Removes duplicates from a list of aggregate types. */
 export function distinctTypes(types: readonly Buffer[]): Buffer[] {
   return [...new Map(types.map(type => [type.toString('latin1'), type])).values()]
 }

@@ -13,7 +13,7 @@ export class AppendRequest {
   /** The events, in stored form. */
   readonly events: Buffer[] = []
   condition: Condition | undefined
-  /** Set when a node retries the call after losing the response. If the first attempt was stored, it starts at or after this token. */
+  /** Set when a node retries the call after losing the response. If the first attempt was stored, its events are at or after this token. */
   retriedFrom: number | undefined
   #bytes = 0
   #tags = 0

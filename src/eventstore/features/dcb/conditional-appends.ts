@@ -12,7 +12,7 @@ import { findTransaction, readEventIdentifier } from './find-transaction.js'
 import { SlowCheckMonitor } from './slow-checks.js'
 import type { DcbOptions } from './tag-limits.js'
 
-/** A slow check runs further rounds to catch up, until at most this many new events and tag changes remain for `apply` to check. */
+/** A slow condition check repeats to catch up with the log, until `apply` has at most this many events and tag changes left to check. */
 const UNCHECKED_BACKLOG_MAX = 256
 const CHECK_ROUNDS_MAX = 8
 
@@ -53,7 +53,7 @@ export class ConditionalAppends {
     return outcome
   }
 
-  /** Appends events that are in stored form, or returns the conflict. If `since` is given, the caller has already checked up to there. */
+  /** Appends events that are in stored form, or returns the conflict. `since` is how far the caller has checked the condition. */
   async append(
     request: Pick<AppendRequest, 'condition' | 'events'>,
     slicer: TimeSlicer,
@@ -128,13 +128,14 @@ export class ConditionalAppends {
   }
 
   /**
-   * Handles a retry. The first attempt may have been stored or lost, or may still be in flight. If it was stored, its result is returned.
-   * Otherwise the append runs again, but only if its events violate its own condition, which guarantees that at most one attempt is stored.
+   * Handles a retried append. The first attempt may have been stored or lost, or may still be in flight. If it was stored, its result is
+   * returned. Otherwise the append runs again, but only if its own events match its condition. A second attempt then conflicts with the
+   * first, which guarantees that at most one attempt is stored.
    */
   async #retry(request: AppendRequest, caller: Cancellable): Promise<AppendResult | Conflict> {
     const { condition, events, retriedFrom = 0 } = request
     this.retries++
-    // Without identifiers, another client's events could be mistaken for these.
+    // Without event identifiers, another client's events could be mistaken for the first attempt.
     if (condition === undefined || events.every(event => readEventIdentifier(event) === ''))
       throw cannotRetryError()
     const head = (await this.store.currentLastToken()) + 1
@@ -146,7 +147,7 @@ export class ConditionalAppends {
     const stored = await find(Math.max(condition.from, retriedFrom))
     if (stored !== undefined) return stored
     if (!events.some(event => matchesTerms(condition.criteria, eventTerms(event)))) throw cannotRetryError()
-    // If the marker was beyond the head at the time, the first attempt was stored below the marker, where the condition cannot detect it.
+    // If the condition's marker was beyond the head, the first attempt may be stored before the marker, where the condition cannot see it.
     const below = retriedFrom < condition.from ? await find(retriedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRetryError()
     const outcome = await this.append(request, this.store.createTimeSlicer(caller))

@@ -51,7 +51,7 @@ export function decodeAppendIf(entry: Buffer): CheckedCondition {
 export function decodeAppendIfEvents(entry: Buffer): { count: number; frames: Buffer } {
   const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_AT))
   const frames = entry.subarray(CONDITION_AT + conditionBytes)
-  // The newest frames stay in memory. A view would also pin a large condition, which no memory limit accounts for.
+  // Copy small frames. The newest frames stay in memory, and a view would also pin a large condition outside all memory limits.
   return {
     count: entry.readUInt32BE(COUNT_AT),
     frames: conditionBytes > frames.length ? Buffer.from(frames) : frames

@@ -37,7 +37,7 @@ export class DcbReads {
     return readSelection(request, this.options.criteriaTermsMax)
   }
 
-  /** Returns the position of the next event (GetHead). Every append acknowledged by any node is below it. */
+  /** Returns the position of the next event (GetHead). All events that any node has acknowledged have lower positions. */
   async head(): Promise<number> {
     this.state.current.requireActive()
     return (await this.store.currentLastToken()) + 1
@@ -50,8 +50,8 @@ export class DcbReads {
   }
 
   /**
-   * Returns the position of the event at an instant (GetSequenceAt). For an instant between two events it returns the earlier one, as the
-   * tests of released clients expect. After the last event it returns the head.
+   * Returns the position of the event at an instant (GetSequenceAt). For an instant between two events, returns the position of the earlier
+   * event, as the tests of released clients expect. For an instant after the last event, returns the head.
    */
   async sequenceAt(instantMs: number): Promise<number> {
     const head = await this.head()
@@ -72,9 +72,9 @@ export class DcbReads {
   }
 
   /**
-   * Yields the matching events and then follows the head (Stream), skipping deleted events. Stored and new events take the same path, so
-   * there is no handover between them. Runs until `controller` is aborted, either by the caller or, with the error for the client as the
-   * reason, when this node closes its streams.
+   * Yields the matching events and then follows the head (Stream), skipping deleted events. Stored and new events use the same code path,
+   * so there is no switchover between them. Runs until `controller` is aborted, either by the caller or by this node when it closes its
+   * streams. In the latter case, the abort reason is the error for the client.
    */
   async *stream(
     { from, criteria }: Selection,
@@ -92,7 +92,7 @@ export class DcbReads {
     this.#streams.add(controller)
     const removeReader = store.addReader({ reader }, from)
     try {
-      // The stream must see every acknowledged tag change. If there is no leader, it still delivers what this node has.
+      // Catch up, so that the stream sees every acknowledged tag change. Without a leader, the stream still delivers the local events.
       await store.caughtUp()?.catch(() => {})
       for (let next = from; !caller.cancelled; ) {
         const head = store.lastToken() + 1

@@ -16,7 +16,7 @@ export function readEventIdentifier(stored: Buffer): string {
   return reader.find(IDENTIFIER) ? reader.string() : ''
 }
 
-/** Finds a consecutive run of these events at or after `from`. Returns undefined if they are not stored. */
+/** Finds these events, stored consecutively at or after `from`. Returns undefined if they are not stored. */
 export async function findTransaction(
   { segments, index }: SearchScope,
   events: readonly Buffer[],

@@ -12,12 +12,12 @@ export async function readEventAt(segments: EventSegments, token: number): Promi
   return (await segments.cursor(token).next(1, 0)).events[0]!
 }
 
-/** Returns whether the event alone may exceed `BYTES_PER_READ`. */
+/** Returns whether this single event may be larger than `BYTES_PER_READ`. */
 export function isLargeEvent({ location }: Match): boolean {
   return location !== undefined && decodeSizeBound(location) > BYTES_PER_READ
 }
 
-/** Reads the events of the matches from index `start` on: as many as fit in one read, and at least one. */
+/** Reads the events of `matches`, starting at index `start`. Returns as many events as fit in one read, and at least one. */
 export async function readMatches(
   segments: EventSegments,
   matches: readonly Match[],

@@ -85,7 +85,7 @@ export class TagChanges implements SavedTagChanges {
     if (tags.size < event.tags.size) this.#store(token, encodeEventTags({ name: event.name, tags }))
   }
 
-  /** Returns the checkpoint value, or undefined if no tag was ever changed, so that the checkpoints of such contexts are unaffected. */
+  /** Returns the checkpoint value, or undefined if no tag was ever changed. The checkpoint then has no field for this feature. */
   save(): SavedTagChanges | undefined {
     return this.count === 0 ? undefined : { count: this.count, unchangedFrom: this.unchangedFrom }
   }

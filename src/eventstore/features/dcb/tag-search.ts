@@ -93,8 +93,8 @@ export class TagSearch {
         yield events
         delivered += events.length
         if (delivered < EVENTS_PER_TICK) continue
-        // Readers with many matches only yield to the event loop. If they queued behind other searches, a large number of projections could
-        // not keep up with appends.
+        // Only yield to the event loop here, without queueing for a permit. If readers with many matches queued behind other searches, a
+        // large number of projections could not keep up with appends.
         delivered = 0
         await this.slicer.yield()
       }
@@ -144,7 +144,7 @@ export class TagSearch {
     return { found, next }
   }
 
-  /** Reads the event's current name. Returns undefined if no transformation can have renamed it. */
+  /** Reads the event's current name. Returns undefined, without a read, if the event is newer than all transformed events. */
   async #currentName(match: Match): Promise<Term | undefined> {
     const { segments, transformedBefore = 0 } = this.scope
     if (match.token >= transformedBefore) return undefined
@@ -152,8 +152,8 @@ export class TagSearch {
   }
 
   /**
-   * Matches events as they were stored. A long search ends its page after each memtable or SSTable, so that a waiting search gets its
-   * permit.
+   * Matches events by their original names and tags. A long search ends its page after each memtable or SSTable, which releases its permit
+   * to a waiting search.
    */
   async #searchIndex(range: SearchRange): Promise<Page> {
     const { index } = this.scope
@@ -201,7 +201,7 @@ export class TagSearch {
     for (const event of events) {
       const terms = criteria.length === 0 ? undefined : eventTerms(event)
       if (terms === undefined || matchesTerms(criteria, terms)) {
-        // A large event is not retained here. It is read again once the reader has memory for it.
+        // Keep only the location of a large event. The event is read again once the reader has memory for it.
         found.push(
           event.length < BYTES_PER_READ
             ? { token, event }
@@ -217,8 +217,8 @@ export class TagSearch {
   }
 
   /**
-   * Applies tag changes to a page. The candidates are the events that matched when stored, plus those that later received one of the
-   * criteria's tags. Each is evaluated against its current tags.
+   * Applies tag changes to a page. The candidates are the events that matched when they were stored, plus the events that later received
+   * one of the criteria's tags. Each candidate is evaluated against its current tags.
    */
   async #applyTagChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
     const { criteria, slicer } = this

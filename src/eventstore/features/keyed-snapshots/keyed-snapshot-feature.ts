@@ -23,7 +23,7 @@ export class KeyedSnapshotApi {
     private readonly deps: KeyedSnapshotDeps
   ) {}
 
-  /** Stores a snapshot, replacing one with the same key and sequence (Add). With `prune`, also deletes those with a lower sequence. */
+  /** Stores a snapshot (Add), replacing any with the same key and sequence. `prune` also deletes the key's lower-sequence snapshots. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
     checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
     throwIfRefused(checkTransactionSize(1, snapshot.length, this.store.limits))

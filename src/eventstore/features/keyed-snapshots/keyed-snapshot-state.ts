@@ -37,8 +37,8 @@ const DELETIONS_MAX = 1000
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Stores snapshots by key. Clients almost always prune, which just overwrites one value, so it needs no range read and deleted keys do not
- * accumulate.
+ * Stores snapshots by key. Clients almost always prune older snapshots when they add one. That case overwrites a single value, so it needs
+ * no range read, and deleted keys do not accumulate in the state store.
  */
 export class KeyedSnapshotState implements FeatureState {
   /** The result of `prepare`. If the next entry deletes snapshots, `lowest` holds up to `DELETIONS_MAX + 1` of the lowest sequences. */
@@ -99,7 +99,7 @@ export class KeyedSnapshotState implements FeatureState {
     this.#prepared = { newest, lowest: items.map(item => decodeSequence(item.suffix)) }
   }
 
-  /** Returns the newest snapshot after the change. */
+  /** Stores a snapshot, and returns the key's newest snapshot afterwards. */
   #add(id: Buffer, added: KeyedSnapshot, newest: NewestSnapshot | undefined): NewestSnapshot {
     if (newest === undefined || newest.sequence === added.sequence)
       return { ...added, hasOlder: newest?.hasOlder ?? false }

@@ -6,7 +6,7 @@ import type { DeletionStep } from './retention-entries.js'
 import type { RetentionState } from './retention-state.js'
 import { createTombstone, type Tombstone } from './tombstones.js'
 
-/** A deletion entry ends at the event that reaches one of these limits. A tombstone typically takes 25 bytes, and at most 422. */
+/** A deletion entry takes no more events once it reaches one of these limits. A tombstone typically takes 25 bytes, and at most 422. */
 const TOMBSTONES_MAX = 2048
 const EVENT_BYTES_MAX = 16 * 1024 * 1024
 const EVENTS_PER_READ = 128

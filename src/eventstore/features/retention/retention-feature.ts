@@ -61,16 +61,14 @@ export class RetentionApi {
   }
 
   /**
-   * Records a watermark. The clocks must have been read after the events that it covers were stored. Set `isSeal` if the token came from
-   * `sealSegment`.
+   * Records a time watermark. Its time must have been read from the clocks after all events before its token were stored. Set `isSeal` if
+   * the token came from `sealSegment`.
    */
   async recordWatermark(watermark: TimeWatermark, isSeal: boolean): Promise<void> {
     await this.#propose(RetentionEntry.watermark, encodeWatermark(watermark, isSeal))
   }
 
-  /**
-   * Prepares a bounded step toward deleting the events before this token, without changing anything. Rejects if the events cannot be read.
-   */
+  /** Prepares one bounded step of deleting the events before this token. Changes nothing. Rejects if the events cannot be read. */
   prepareDeletion(before: number): Promise<DeletionStep> {
     const { streamsEnded } = this.store
     const caller = {
@@ -81,7 +79,7 @@ export class RetentionApi {
     return this.state.read(state => prepareDeletion(state, before, this.store.createTimeSlicer(caller)))
   }
 
-  /** Permanently deletes events on all replicas. Returns false, and deletes nothing, if they have changed since `prepareDeletion`. */
+  /** Permanently deletes events on all replicas. Returns false, and deletes nothing, if the events changed after `prepareDeletion`. */
   async delete(deletion: DeletionStep): Promise<boolean> {
     return (await this.#propose(RetentionEntry.delete, encodeDeletion(deletion))) === true
   }
@@ -97,12 +95,12 @@ export class RetentionApi {
       throw new Error(
         'Old events are being retained because not all members have confirmed that their version supports retention. Upgrade and start all members'
       )
-    // Bypass `store.propose`: it rejects entries when the disk is nearly full, which is when these are needed most.
+    // Bypass `store.propose`, which rejects entries when the disk is nearly full. That is when retention is needed most.
     return options.sequencer.propose(options.group, encodeEntry(this.store.header(kind), body))
   }
 }
 
-/** Records the age of events, which of them may be offloaded, and which have been deleted (ADR 29). */
+/** Tracks the age of events, which events may be offloaded, and which events have been deleted (ADR 29). */
 export const retentionFeature = defineFeature({
   name: NAME,
   entryKinds: RetentionEntry,

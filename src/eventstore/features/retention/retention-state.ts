@@ -14,7 +14,7 @@ import { TOMBSTONE_KEY_KIND, Tombstones } from './tombstones.js'
 
 /** The state store key kinds of the retention feature. */
 export const RetentionKey = {
-  /** Suffix: token of a watermark that still covers undeleted events. Value: its time. */
+  /** Suffix: token of a watermark that still covers undeleted events. Value: the watermark's time. */
   watermark: 0x72,
   tombstone: TOMBSTONE_KEY_KIND
 } as const
@@ -29,7 +29,7 @@ export interface SavedRetention {
   readonly markedBefore?: number
   /** The newest watermark that is a segment boundary on every replica. */
   readonly lastSeal?: TimeWatermark
-  /** Number of tombstones written. A tag or name is counted once per entry that has a tombstone for it. */
+  /** Number of tombstones written. A tag or name is counted again for each deletion entry that has a tombstone for it. */
   readonly tombstonesWritten?: number
   /** The tombstones for events before this token were lost with an earlier state, so those events may have had any name and tags. */
   readonly tombstonesLostBefore?: number
@@ -38,9 +38,7 @@ export interface SavedRetention {
 }
 
 const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
-/**
- * Until the next checkpoint, tombstones take several times more space in memory than in the log. Exceeding this size triggers a checkpoint.
- */
+/** Overlay size above which a deletion triggers a checkpoint. Buffered tombstones take several times more memory than log space. */
 const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
 /** Returns the checkpoint value for a context that has lost everything but its event files, which start at this token. */
@@ -61,7 +59,7 @@ export interface RetentionStateDeps {
   }
 }
 
-/** Tracks the age of events and which have been deleted. A deletion takes effect when its entry is applied, without reading any event. */
+/** Tracks the age of events and the deleted range. A deletion takes effect when its entry is applied, without reading any event. */
 export class RetentionState implements FeatureState<SavedRetention | undefined> {
   readonly tombstones: Tombstones
   /** Cache for `oldestWatermark`. Cleared whenever an entry is applied. */
@@ -193,8 +191,8 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     }
     this.saved = { ...this.saved, tombstonesWritten }
     overlay.delete(this.#watermarkBucket, encodeOrdered(to))
-    // From now on, `apply` sends an append back to the leader if its check did not cover these events. The leader then consults the
-    // tombstones.
+    // From now on, if the leader's check of an append condition did not cover these events, `apply` makes the leader check again. That
+    // check consults the tombstones.
     this.#expireBefore(to)
     this.#deleteBefore(to)
     if (overlay.bytes > OVERLAY_BYTES_MAX) this.#checkpointSoon()

@@ -36,8 +36,8 @@ export function createTombstone(term: Term, token: number, typeTag?: Term): Tomb
 }
 
 /**
- * Stores and queries tombstones, which distinguish an entity whose events were deleted from one that never had any. They are replicated
- * state.
+ * Stores and queries tombstones, which are replicated state. They distinguish an entity whose events were deleted from an entity that never
+ * had events.
  */
 export class Tombstones implements DeletedEvents {
   constructor(
@@ -60,9 +60,9 @@ export class Tombstones implements DeletedEvents {
   }
 
   /**
-   * Returns an upper bound on the token of the last deleted event that matched, or undefined if none at or after `from` did. The bound is
-   * exact if each criterion has a single term. Multiple terms count as a match even if they occurred on different events, and so does any
-   * event whose tombstones were lost.
+   * Returns an upper bound on the token of the last deleted event that matched, or undefined if there is no match at or after `from`. The
+   * bound is exact if each criterion has a single term. A criterion with several terms matches even if they occurred on different events.
+   * An event whose tombstones were lost matches every criterion.
    */
   async lastMatch(criteria: Criteria, from: number, slicer: TimeSlicer): Promise<number | undefined> {
     const { segments } = this.context
@@ -89,7 +89,7 @@ export class Tombstones implements DeletedEvents {
     )
   }
 
-  /** Returns the type declared by this aggregate's last deleted event, among those appended through the aggregate API. */
+  /** Returns the aggregate type of this aggregate's last deleted event. Considers only events appended through the aggregate API. */
   async aggregateType(id: Buffer): Promise<Buffer | undefined> {
     const value = this.areRelevant ? await this.#get(encodeTerm(id, AGGREGATE_KEY)) : undefined
     return value && decodeKeyField(value.toString('latin1', TOKEN_BYTES))
@@ -99,7 +99,7 @@ export class Tombstones implements DeletedEvents {
   async keysWithValue(value: Buffer, from: number): Promise<Buffer[]> {
     if (!this.areRelevant) return []
     const [bucket, prefix] = this.#locate(keyOf(encodeTerm(value)))
-    // The range excludes an event name with the same text, which has no key, and hashed keys, which start with 0xff instead of a length.
+    // The range excludes two cases: an event name with the same text, which has no key, and hashed keys, which start with 0xff.
     const range = { gte: Buffer.of(...prefix, 0), lt: Buffer.of(...prefix, 0xff), limit: KEYS_MAX }
     return (await this.context.overlay.range(bucket, range))
       .filter(item => item.value.readUIntBE(0, TOKEN_BYTES) >= from)

@@ -18,7 +18,7 @@ import { ScheduleState, type ScheduleStateDeps } from './schedule-state.js'
 import { ScheduleKey } from './schedule-store.js'
 import { Scheduler } from './scheduler.js'
 
-/** Maximum length of a schedule token. A longer one is treated like any other unknown token, which is not an error. */
+/** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
 
 export interface ScheduleDeps {

@@ -13,7 +13,7 @@ const BATCH = 256
 export class Scheduler implements LeaderTask {
   readonly #clock: Clock
   readonly #nextRun: DelayedTask
-  /** Time of the next run. */
+  /** Wall-clock time of the next run. */
   #wakeMs = 0
   #retryMs = RETRY_MS_MIN
   #running = false
@@ -62,13 +62,13 @@ export class Scheduler implements LeaderTask {
     }
   }
 
-  /** Publishes all due events, and returns the due time of the next one, if any. */
+  /** Publishes all due events, and returns the due time of the next scheduled event, if any. */
   async #publishDue(): Promise<number | undefined> {
     for (;;) {
       const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
       const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
       if (this.#nextRun.isStopped) return undefined
-      // Propose them concurrently and in order, so that they share fsyncs. A retry after a failure still publishes each event only once.
+      // Propose the entries concurrently and in order, so that they share fsyncs. A retry after a failure publishes no event twice.
       await Promise.all(due.map(({ token }) => this.#publish(token)))
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
     }

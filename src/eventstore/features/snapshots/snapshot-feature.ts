@@ -98,8 +98,8 @@ export class SnapshotApi {
   }
 
   /**
-   * Rejects a sequence number that belongs to none of the aggregate's events. The client must have derived it by counting, and later reads
-   * would resend events that the snapshot already covers.
+   * Rejects a snapshot if the aggregate has no event with its sequence number. The client must have derived that number by counting events,
+   * and later reads would resend events that the snapshot already covers.
    */
   async #checkPosition(head: EventHead): Promise<void> {
     await this.store.caughtUp()

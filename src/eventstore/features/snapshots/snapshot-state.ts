@@ -10,8 +10,8 @@ export const SnapshotEntry = {
   /** Rejected if its sequence number is higher than that of the aggregate's last event. */
   checked: 2,
   /**
-   * Stored without a check: the proposer has either checked it (in a DCB context) or has the check disabled (since
-   * `ENTRY_CHECK_FEATURE_VERSION`).
+   * Stored without a check. Either the proposer has already checked the sequence number (in a DCB context), or it has the check disabled
+   * (since `ENTRY_CHECK_FEATURE_VERSION`).
    */
   unchecked: 6
 } as const

@@ -9,8 +9,8 @@ import type { StreamDefinition } from './stream-record.js'
 /** Sentinel hash for an event that the filter excludes. */
 export const NO_SEGMENT = -1
 /**
- * Sentinel hash for an event whose sequence key could not be read in time. The event goes to every segment: a guess could lose it, because
- * a later attempt may succeed and choose a different segment.
+ * Sentinel hash for an event whose sequence key could not be read in time. The event goes to every segment. Guessing a segment could lose
+ * the event, because a later attempt may read the key and choose a different segment.
  */
 export const ALL_SEGMENTS = -2
 
@@ -42,7 +42,7 @@ export class EventPartitioner {
     await this.#select?.({ firstToken: 0, events: [] })
   }
 
-  /** Returns the sequence key hashes for a prefix of `run`, which must not be empty. The prefix has at least one event. */
+  /** Returns the sequence key hashes for a non-empty prefix of `run`. `run` must not be empty. */
   async hashEvents(run: EventRun): Promise<readonly number[]> {
     const { firstToken, events } = run
     for (const cached of this.#cache) {

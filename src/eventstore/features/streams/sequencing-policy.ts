@@ -9,7 +9,7 @@ type HashFunction = (event: Buffer, token: number) => number
 /** Determines which events must be handled in order: those with the same sequence key. */
 export interface SequencingPolicy {
   readonly paths: readonly PayloadPath[]
-  /** The fallback for events in which no path finds a value. */
+  /** The fallback hash function, for events in which none of the `paths` finds a value. */
   readonly hashOf: HashFunction
 }
 

@@ -42,7 +42,7 @@ export class StreamApi {
     this.deliveries = new DeliveryManager(store, state, options, change => this.propose(change))
   }
 
-  /** Resolves once this node has caught up with all stream changes. Rejects while any member runs a version without persistent streams. */
+  /** Resolves once this node has caught up with all stream changes. Rejects while any member lacks support for persistent streams. */
   async ready(): Promise<void> {
     await this.store.caughtUp()
     await this.store.requireFeatureVersion(STREAM_FEATURE_VERSION, 'Persistent streams')

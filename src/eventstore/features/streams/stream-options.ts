@@ -31,9 +31,9 @@ export const DEFAULT_STREAM_OPTIONS: StreamOptions = {
 /** Evaluates filters and payload paths off the main thread, because clients control both the expressions and the payloads. */
 export interface EventSelector {
   /**
-   * Returns the results for a prefix of the run, which has at least one event unless the run is empty. `undecided` means that the event
-   * exceeded the time or memory limit. Rejects with AXONIQ-2511 if the selection cannot be parsed. A stream always passes the same
-   * `selection` object.
+   * Returns the results for a prefix of the run. The prefix has at least one event, unless the run is empty. `undecided` means that
+   * evaluating the event exceeded the time or memory limit. Rejects with AXONIQ-2511 if the selection cannot be parsed. A stream always
+   * passes the same `selection` object.
    */
   select(selection: Selection, run: EventRun): Promise<readonly (SelectionResult | 'undecided')[]>
 }

@@ -63,7 +63,7 @@ export function resetStream(
 }
 
 /**
- * Returns the record with the progress applied. Positions never decrease. `earlier` and `errors` keep their identity unless they change.
+ * Returns the record with the progress applied. Positions never decrease. If `earlier` or `errors` is unchanged, the same object is reused.
  */
 export function withProgress(record: StreamRecord, progress: readonly SegmentProgress[]): StreamRecord {
   const current = progress.filter(({ generation }) => generation === record.generation)
@@ -97,7 +97,10 @@ export function classifyRedelivery(
   return treatment
 }
 
-/** Returns the earlier generations plus the current one. At the limit, the least advanced is dropped, and its events may be redelivered. */
+/**
+ * Returns the earlier generations plus the current generation. Beyond `EARLIER_MAX`, the least advanced generation is dropped, and its
+ * events may be redelivered.
+ */
 function allGenerations({ earlier, generation, positions }: StreamRecord): EarlierGeneration[] {
   const retained = [...earlier].sort((a, b) => highest(b) - highest(a)).slice(0, EARLIER_MAX - 1)
   return [...retained, { generation, positions, handled: 'skip' }]

@@ -29,7 +29,7 @@ export type StreamChange = { readonly id: string } & (
       readonly definition: StreamDefinition
       readonly segments: number
       readonly position: number
-      /** The proposer's limit, so that all replicas reach the same result. */
+      /** The proposer's limit on the number of streams, so that replicas with different settings reach the same result. */
       readonly streamsMax: number
     }
   | { readonly kind: 'update'; readonly name: string; readonly segments: number }
@@ -38,9 +38,7 @@ export type StreamChange = { readonly id: string } & (
   | { readonly kind: 'delete' }
 )
 
-/**
- * Holds all persistent streams of a context in memory. Its checkpoint value is the newest generation, or undefined before the first stream.
- */
+/** Holds a context's persistent streams in memory. Its checkpoint value is the newest generation, or undefined if none has existed. */
 export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
   /** Called from `apply` when a stream has been deleted or has a new generation. */
@@ -68,7 +66,7 @@ export class StreamState implements FeatureState<number | undefined> {
 
   prepare(): undefined {}
 
-  /** Applies a change. Returns false if the stream to create already exists, or if the stream to delete or advance does not. */
+  /** Applies a change. Returns false for a `create` of an existing stream, and for a `delete` or `progress` of an unknown stream. */
   apply(_: EntryHeader, entry: CommittedEntry): boolean | ServerError {
     const change: StreamChange = JSON.parse(entryBody(entry.data).toString())
     const before = this.records.get(change.id)

@@ -10,9 +10,9 @@ export interface BacklogItem {
 }
 
 /**
- * The transformations for which this replica still has to rewrite segments or delete keys, oldest first. In the meantime, reads overlay the
- * changes of applied transformations from the state store. A replica that is slow, was offline or has a full disk therefore never serves
- * old content, and does not delay the others.
+ * The transformations for which this replica still has to rewrite segments or delete keys, oldest first. Until then, reads take the changed
+ * events of applied transformations from the state store. A replica that is slow, was offline or has a full disk therefore never serves old
+ * content, and does not delay the other replicas.
  */
 export class TransformationBacklog implements EventOverlay {
   readonly items: BacklogItem[] = []

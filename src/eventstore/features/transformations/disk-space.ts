@@ -4,9 +4,7 @@ import type { ContextOptions } from '../../core/event-store-options.js'
 import type { StateServices } from '../../core/feature.js'
 import type { Transformation } from './transformation.js'
 
-/**
- * Maximum size of a rewritten file. File offsets are 32 bits, and this leaves headroom for appends to the active segment after the check.
- */
+/** Maximum size of a rewritten file. File offsets have 32 bits, and the active segment needs headroom to grow after the size check. */
 const FILE_BYTES_MAX = 3 * 1024 * 1024 * 1024
 /** Growth of a file's footer per changed event, in bytes, rounded up. */
 export const FOOTER_BYTES_PER_CHANGE = 9

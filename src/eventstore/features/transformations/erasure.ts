@@ -4,8 +4,8 @@ import { bucketRange, otherKeySpace } from '../../core/state/keys.js'
 import type { WorkerEnvironment } from './segment-rewrite.js'
 
 /**
- * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until
- * none remains in quarantine.
+ * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until the
+ * quarantine holds no old content.
  */
 export async function eraseOldContent(environment: WorkerEnvironment): Promise<void> {
   const { context, waiter, checkpointer, isCopying, discardReceived } = environment
@@ -18,7 +18,7 @@ export async function eraseOldContent(environment: WorkerEnvironment): Promise<v
       return isErased?.() ?? true
     }
   )
-  // Their open iterators would pin old values in the state store.
+  // The open iterators of a backup or a state transfer would pin old values in the state store.
   await waiter.until("a backup or state transfer is copying this node's state", () => !isCopying())
   await waiter.until(
     'retention has not yet removed the files of deleted events',

@@ -6,10 +6,7 @@ import { FOOTER_BYTES_PER_CHANGE } from './disk-space.js'
 import { type ChangeBounds, transformationError } from './transformation.js'
 import type { EventChange } from './transformation-store.js'
 
-/**
- * Field number of `Event.payload` in event.proto. It is preceded by identifier, aggregate id, sequence number, aggregate type and
- * timestamp.
- */
+/** Field number of `Event.payload` in event.proto. The lower fields are identifier, aggregate id, sequence number, type and timestamp. */
 const PAYLOAD_FIELD = 6
 /** Clients recognize a deleted event by this payload type. */
 const EMPTY_PAYLOAD = wrapMessage(PAYLOAD_FIELD, wrapMessage(1, Buffer.from('empty')))
@@ -20,7 +17,6 @@ const FIXED_FIELDS = [
   ['aggregateSequenceNumber', 'sequence number']
 ] as const
 
-/** A validated change, with its bounds. */
 export interface CheckedChange extends EventChange {
   readonly bounds: ChangeBounds
 }

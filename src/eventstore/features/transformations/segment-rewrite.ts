@@ -79,8 +79,8 @@ async function rewriteSegment(
 }
 
 /**
- * Fetches the rewritten segment from a peer, and returns whether one had it. A segment that is too corrupt to rewrite can no longer be
- * repaired once the other replicas have rewritten theirs.
+ * Fetches the rewritten segment from a peer, and returns false if no peer has it. This is needed if the local segment is too corrupt to
+ * rewrite, because it can no longer be repaired once the other replicas have rewritten their copies.
  */
 async function fetchRewritten(
   environment: WorkerEnvironment,
@@ -99,8 +99,8 @@ async function fetchRewritten(
 }
 
 /**
- * Replaces a segment file once no backup or state transfer is running. Those start between checkpoints and need the files to stay
- * unchanged.
+ * Replaces a segment file once no backup or state transfer is running, because both need the files to stay unchanged. They start only under
+ * the checkpointer's lock, so the replacement holds that lock too.
  */
 function replaceWhenUnused(
   { waiter, checkpointer, isCopying }: WorkerEnvironment,

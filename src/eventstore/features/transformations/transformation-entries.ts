@@ -13,8 +13,8 @@ export const TransformationEntry = { step: 50 } as const
 /** One step in the lifecycle of a transformation. Stored as JSON in log entries. */
 export type TransformationStep =
   /**
-   * `filesVersion` is the highest version among the leader's segments, which may have outlived the state that recorded their
-   * transformations.
+   * `filesVersion` is the highest version among the leader's segments. The files may be older than the state, and then have versions from
+   * transformations that the state does not record.
    */
   | {
       readonly kind: 'start'

@@ -49,7 +49,7 @@ const DESCRIPTION_CHARACTERS_MAX = 2000
 /** Limits on the changes in one entry, so that appends queued behind it are barely delayed. */
 const ENTRY_CHANGES_MAX = 16
 const ENTRY_BYTES_MAX = 256 * 1024
-/** How long a request waits for a running compaction. Most finish sooner, and the protocol does not notify clients when one completes. */
+/** How long a request waits for a running compaction. Most compactions finish sooner, and clients are not notified of their completion. */
 const COMPACTION_WAIT_MS = 5000
 const POLL_INTERVAL_MS = 20
 
@@ -148,7 +148,7 @@ export class TransformationApi {
   }
 }
 
-/** Validates a prefix of the requests, stopping before the first invalid one. The next call starts with that request and throws. */
+/** Validates the requests up to, but excluding, the first invalid request. The next call starts with the invalid request, and throws. */
 async function prepareChanges(
   context: Pick<StateServices, 'segments' | 'options'>,
   requests: readonly ChangeRequest[]

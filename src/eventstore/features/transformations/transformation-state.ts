@@ -24,7 +24,7 @@ export interface SavedTransformations {
   readonly extent: ChangeBounds
   /** Number of accepted `Compact` requests. */
   readonly compactions: number
-  /** The number of the newest transformation at the time of the last `Compact` request. */
+  /** The `number` of the transformation that was newest when the last `Compact` request was accepted. */
   readonly compactedThrough?: number | undefined
 }
 
@@ -34,11 +34,11 @@ export interface TransformationStateDeps {
   readonly dcb: { eventsTransformed(): void }
 }
 
-/** The replicated state of transformations. It defines the content of the events; `TransformationWorker` updates the files to match. */
+/** The replicated state of transformations. It determines the content of events, and `TransformationWorker` updates the files to match. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
   readonly backlog: TransformationBacklog
-  /** The number of the last compaction that this replica has finished. */
+  /** The value of `saved.compactions` when this replica last completed a compaction. */
   finishedCompactions = 0
   isLeading = false
   #services: BackgroundServices | undefined

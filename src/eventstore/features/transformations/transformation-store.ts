@@ -31,8 +31,8 @@ const PAGE_CHANGES_MAX = 128
 const PAGE_BYTES_MAX = 1024 * 1024
 
 /**
- * Stores transformations and their changes. Each replica deletes a change independently once its files contain it, so these keys differ
- * between replicas. A replica's keys and files together always yield the same events, including in a state transfer or backup.
+ * Stores transformations and their changes. Each replica deletes a change as soon as its own files contain that change, so these keys
+ * differ between replicas. A replica's keys and files together always yield the same events, even in a state transfer or backup.
  */
 export class TransformationStore {
   constructor(private readonly context: Pick<StateServices, 'options' | 'overlay' | 'keySpace'>) {}
@@ -42,7 +42,7 @@ export class TransformationStore {
     this.context.overlay.put(this.#bucket(Section.ended), encodeOrdered(ended.number), value)
   }
 
-  /** Returns up to `limit` transformations with a lower number, newest first. */
+  /** Returns up to `limit` transformations whose number is below `number`, newest first. */
   async before(number: number, limit: number): Promise<Transformation[]> {
     const range = { lt: encodeOrdered(number), reverse: true, limit }
     const items = await this.context.overlay.range(this.#bucket(Section.ended), range)
@@ -88,9 +88,7 @@ export class TransformationStore {
     return writeKey(store, this.#bucket(Section.erased), this.#erasureMarker(compaction), { sync: true })
   }
 
-  /**
-   * The marker includes the journal's identity, because a state transfer copies the sender's marker, which says nothing about this disk.
-   */
+  /** The marker includes the journal's identity, because a state transfer copies the sender's marker, which is not valid on this node. */
   #erasureMarker(compaction: number): Buffer {
     const { keySpace, options } = this.context
     return Buffer.from([compaction, keySpace, options.sequencer.recoveredLog?.identity].join())

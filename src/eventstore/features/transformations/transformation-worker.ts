@@ -55,8 +55,8 @@ export class TransformationWorker {
   }
 
   /**
-   * Why the worker keeps failing or has been blocked for a long time. Waits for a backup or state transfer do not count, since those
-   * finish.
+   * Why the worker keeps failing or has been blocked for a long time. Waiting for a backup or a state transfer is not a stall, because both
+   * end by themselves.
    */
   get stallReason(): string | undefined {
     const { state, waiter, isCopying } = this.#environment
@@ -128,8 +128,8 @@ export class TransformationWorker {
   }
 
   /**
-   * Waits for a checkpoint at the applied index. A restart resumes from the last checkpoint, and must not find files or keys that are ahead
-   * of it.
+   * Waits for a checkpoint at the applied index. A restart resumes from the last checkpoint, so files and keys must never be newer than
+   * that checkpoint.
    */
   #checkpoint(): Promise<void> {
     const { store, checkpointer, waiter } = this.#environment

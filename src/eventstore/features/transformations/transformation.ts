@@ -9,12 +9,12 @@ export interface Transformation {
   readonly state: 'ACTIVE' | 'CANCELLED' | 'APPLYING' | 'APPLIED'
   /** The sequence of the last stored request, or −1 if there is none. */
   readonly sequence: number
-  /** The number of applied transformations, counting this one. */
+  /** The number of applied transformations once this transformation has been applied. */
   readonly version: number
   readonly applyRequester: string
   /** When it was applied, in milliseconds since the epoch, or −1 if it has not been applied. */
   readonly appliedAtMs: number
-  /** The bounds of its changes. The name is fixed by the stored format and is unrelated to segment extents. */
+  /** The bounds of its changes. The field name is fixed by the stored format, and is unrelated to segment extents. */
   readonly extent: ChangeBounds
 }
 
@@ -73,7 +73,7 @@ export function checkIdle(newest: Transformation | undefined): ServerError | und
   )
 }
 
-/** The precondition of a request: this transformation is active and, if `lastSequence` is given, its last request has that sequence. */
+/** The precondition of a request: transformation `id` is active and, if `lastSequence` is given, its last request has that sequence. */
 export interface RequestPrecondition {
   readonly id: string
   readonly lastSequence?: number

@@ -2,7 +2,7 @@ import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { eventTerms, keyField, type Term } from '../../../core/tags/terms.js'
 import { encodeLocation, type PostingList, type PostingSource } from './posting-list.js'
 
-/** Estimated memory overhead of a term beyond its characters, and of one number in a growing array. */
+/** Estimated memory overhead of a term (excluding its characters), and of one number in a growing array. */
 const TERM_BYTES = 120
 const NUMBER_BYTES = 12
 /** Sorting this many terms takes about a millisecond. */

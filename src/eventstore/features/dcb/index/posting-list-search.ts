@@ -36,8 +36,8 @@ export class PostingListSearch {
   }
 
   /**
-   * Intersects posting lists with a leapfrog join. Each tag is one requirement, and the names together form another. Each requirement in
-   * rotation advances the candidate to its next event, until all agree. The rarest requirement therefore determines the cost.
+   * Intersects posting lists with a leapfrog join. Each tag is one requirement, and all names together form one more. The requirements take
+   * turns advancing the candidate token to their next event, until all agree. The rarest requirement therefore determines the cost.
    */
   async #intersect({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
     const { source, slicer } = this

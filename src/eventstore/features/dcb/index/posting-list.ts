@@ -41,9 +41,7 @@ export interface PostingSource {
 export const POSTING_BYTES = 11
 const SIZE_CLASSES = 32
 
-/**
- * Packs the byte offset of an event's frame in its segment file together with the event's size class, which readers use to bound memory.
- */
+/** Packs an event's byte offset in its segment file and its size class into one number. Readers use the size class to bound memory. */
 export function encodeLocation(position: number, eventBytes: number): number {
   return position * SIZE_CLASSES + (32 - Math.clz32(eventBytes))
 }
@@ -110,7 +108,7 @@ export function mergeMatches(
   return merged
 }
 
-/** Returns the token below which `found` contains every match in the range. */
+/** Returns the token up to which (exclusive) `found` is complete. If `found` has reached the limit, later matches may be missing. */
 export function completeUpTo(found: readonly Match[], { to, limit }: SearchRange): number {
   return found.length < limit ? to : found.at(-1)!.token + 1
 }

@@ -44,7 +44,7 @@ export class SSTableBlock {
     return this.bytes.readUIntBE(this.#start(entry + 1) - POSTING_BYTES, 6)
   }
 
-  /** Returns the first entry that has this term with a token of at least `from`, or a later term. Returns `count` if there is none. */
+  /** Returns the first entry that has either this term and a token of at least `from`, or a later term. Otherwise returns `count`. */
   find(term: Term, from: number): number {
     let low = 0
     let high = this.count
@@ -84,7 +84,7 @@ export class SSTableBlock {
     return copied
   }
 
-  /** Writes the checksum. The seed makes it possible to detect an intact block at the wrong position too. */
+  /** Writes the checksum. The seed includes the block number, so that an intact block at the wrong position is detected too. */
   seal(seed: number): void {
     this.bytes.writeUInt32BE(this.#checksum(seed), 0)
   }

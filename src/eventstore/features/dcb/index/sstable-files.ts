@@ -26,9 +26,7 @@ interface TableName extends SSTableRange {
   readonly lastCrc: number
 }
 
-/**
- * Manages the SSTable files of a context. They are derived from the event files, so any of them may be deleted while the node is stopped.
- */
+/** Manages a context's SSTable files. They are derived from the event files, so they may be deleted while the node is stopped. */
 export class SSTableFiles {
   readonly #directory: string
 
@@ -41,7 +39,8 @@ export class SSTableFiles {
   }
 
   /**
-   * Opens the largest tables that cover the events contiguously from the first token and match the event files. Deletes all other tables.
+   * Opens a gapless sequence of tables that starts at the first token and matches the event files. Where tables overlap, the largest is
+   * chosen. Deletes all other tables.
    */
   async openAll(): Promise<SSTable[]> {
     const { fs } = this.options
@@ -130,8 +129,8 @@ export class SSTableFiles {
   }
 
   /**
-   * Derives the checksum seed that ties a table to its event files, from their first tokens and the table's last event. Files from a peer
-   * with a different segment size hold the same events at different offsets, and files from a backup may hold different events.
+   * Derives the checksum seed that ties a table to its event files. The seed covers the first token of each file, because a peer with a
+   * different segment size stores events at different offsets. It covers the table's last event, because a backup may hold other events.
    */
   #seed({ firstToken, nextToken }: SSTableRange, lastCrc: number): number {
     const inputs = [FORMAT, firstToken, nextToken, lastCrc]

@@ -26,7 +26,7 @@ export interface SSTableOptions extends SSTableRange {
   readonly seed: number
   readonly cache: ReadCache
   /**
-   * Whether this process wrote the table, in which case it is probably in the page cache. A blocking read then costs a tenth as much as a
+   * Whether this process wrote the table. If so, the table is probably in the page cache, where a blocking read costs a tenth as much as a
    * read through the thread pool.
    */
   readonly isFresh: boolean

@@ -55,7 +55,7 @@ export class TagIndex {
   #immutable: Memtable[] = []
   #active: Memtable
   #obsolete: SSTable[] = []
-  /** The next token as of the last checkpoint. A restart deletes tables beyond it, so only the tables below it are compacted. */
+  /** The next token as of the last checkpoint. Only tables before this token are compacted, because a restart deletes later tables. */
   #durableToken: number
   #isOpen = false
   readonly #files: SSTableFiles
@@ -110,8 +110,8 @@ export class TagIndex {
   }
 
   /**
-   * Returns true if the active memtable proves that no event at or after `from` matches, which settles most conditions. Otherwise, a search
-   * is needed.
+   * Returns true if the active memtable proves that no event at or after `from` matches. This decides most append conditions without a
+   * search. If it returns false, a search is needed.
    */
   rulesOut(criteria: Criteria, from: number): boolean {
     const active = this.#active
@@ -148,7 +148,7 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Drops an unreadable table and everything after it, to be reindexed. Does nothing if the table has already been compacted away. */
+  /** Drops an unreadable table and all later tables, and reindexes their events. Does nothing if compaction has replaced the table. */
   discard({ table, message }: UnusableTableError): void {
     const at = this.#tables.indexOf(table)
     if (at < 0) return
@@ -235,7 +235,7 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Deletes obsolete tables before flushing, because a new table may reuse one of their file names. */
+  /** Deletes obsolete tables before flushing, because a new table may have the same file name as an obsolete table. */
   #nextFlush(): Promise<void> | undefined {
     if (this.#obsolete.length > 0) return this.#files.remove(this.#obsolete.splice(0))
     return this.#immutable[0] && this.#flush(this.#immutable[0])

@@ -4,15 +4,13 @@ import { bloomHashes, hasAllBits, setBits } from '../../../core/index/bloom-filt
 import type { Term } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
-/** Maximum filter size, since the filters of all open tables stay in memory. A table with more than one term per byte has no filter. */
+/** Maximum filter size, since the filters of all open tables stay in memory. A table with more terms than filter bytes has no filter. */
 const BYTES_MAX = 1024 * 1024
 /** On disk, the filter follows the last block: `u32 checksum, u32 length`, then the bits. */
 const HEADER_BYTES = 8
 const LENGTH_AT = 4
 
-/**
- * A Bloom filter over the terms of one SSTable. Most tables hold no events for a given entity, so a search can skip them without a read.
- */
+/** A Bloom filter over one SSTable's terms. Most tables have no events for a given entity, so searches skip them without a disk read. */
 export class TermBloomFilter {
   #terms = 0
   #lastTerm: Term | undefined

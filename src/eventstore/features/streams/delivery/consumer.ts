@@ -6,7 +6,7 @@ import type { ProgressWriter } from './progress-writer.js'
 export interface ConsumerSink {
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
-  /** Returns whether an event of this size can be sent now. If not, it must wait for `resume` or for a `send` that returns true. */
+  /** Returns whether an event of this size can be sent now. If not, the event must wait for `resume` or for a `send` that returns true. */
   hasCapacityFor(bytes: number): boolean
   /** Closes the call with an error, or with OK if `error` is undefined. */
   end(error?: unknown): void
@@ -22,7 +22,7 @@ interface JoinedStream {
   remove(consumer: Consumer, how: 'finished' | 'lost'): void
 }
 
-/** A lease that expired before its client released it. The timer delays an acknowledgement that may still belong to that lease. */
+/** A lease that expired before its client released it. `timer` delays an acknowledgement that may belong to this expired lease. */
 interface ExpiredLease {
   readonly overdue: Lease
   timer?: Timer
@@ -34,8 +34,8 @@ const AMBIGUOUS_ACK_DELAY_MS = 1000
 const TEXT_BYTES_MAX = 1000
 
 /**
- * One client of a persistent stream (an OpenStream call). Messages about segments that it does not hold are ignored, because they may have
- * crossed with a reassignment.
+ * One client of a persistent stream (an OpenStream call). Messages about segments that the client does not hold are ignored, because they
+ * may have been in flight during a reassignment.
  */
 export class Consumer implements LeaseHolder {
   readonly clientId: string
@@ -61,7 +61,7 @@ export class Consumer implements LeaseHolder {
   acknowledge(segment: number, position: number): void {
     const lease = this.#leaseOf(segment)
     if (position === PENDING_WORK_DONE) {
-      // The client sends this signal once per lease, so it settles either a lease that is being revoked or an expired one, but not both.
+      // The client sends this signal once per lease. It ends either a lease that is being revoked or an expired lease, never both.
       if (lease?.revocationTimer === undefined) this.#forgetExpiredLease(segment)
       else this.delivery.release(lease)
     } else if (lease !== undefined && position <= lease.sentToken && !this.#delayIfAmbiguous(lease, position))
@@ -124,9 +124,9 @@ export class Consumer implements LeaseHolder {
   }
 
   /**
-   * Delays an acknowledgement that may be stale, and returns whether it did. Acknowledgements carry no generation, so a slow handler may
-   * send one from before a reset after its client has been given the segment again. A stale acknowledgement is immediately followed by
-   * `PENDING_WORK_DONE`, so this one is accepted only if that signal does not arrive.
+   * Delays an acknowledgement that may be stale, and returns true if it was delayed. Acknowledgements carry no generation, so a slow
+   * handler may acknowledge an event from before a reset after its client has leased the segment again. A stale acknowledgement is
+   * immediately followed by `PENDING_WORK_DONE`, so a delayed acknowledgement is accepted only if that signal does not arrive.
    */
   #delayIfAmbiguous(lease: Lease, position: number): boolean {
     const doubt = this.#expiredLeases.get(lease.segment)

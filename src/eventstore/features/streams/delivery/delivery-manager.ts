@@ -14,7 +14,7 @@ export class DeliveryManager implements StreamDeliveryDeps {
   /** Counters since the context was opened on this node. */
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
   readonly #byId = new Map<string, StreamDelivery>()
-  /** When this node became the leader, and the newest generation at that time. */
+  /** The monotonic time at which this node became the leader, and the newest stream generation at that time. */
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
   constructor(
@@ -28,7 +28,7 @@ export class DeliveryManager implements StreamDeliveryDeps {
     return this.#leadership !== undefined
   }
 
-  /** Number of streams that this node is delivering or still has to store progress for. */
+  /** Number of streams that this node is delivering, or whose progress it has not stored yet. */
   get size(): number {
     return this.#byId.size
   }

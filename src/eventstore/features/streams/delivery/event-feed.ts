@@ -21,8 +21,8 @@ const BYTES_PER_ROUND = 256 * 1024
 const ROUNDS_PER_ROTATION = 4
 
 /**
- * Sends the events of one generation of a stream. Each round reads one batch and serves all segments positioned within it. Nothing is
- * queued: a segment without permits falls behind, and its events are read again later.
+ * Sends the events of one generation of a stream. Each round reads one batch, and serves all segments whose position is within that batch.
+ * Nothing is queued: a segment without permits falls behind, and its events are read again later.
  */
 export class EventFeed {
   readonly #partitioner: EventPartitioner
@@ -69,8 +69,8 @@ export class EventFeed {
   }
 
   /**
-   * Usually picks the segment that is furthest behind, so that it catches up and shares reads with the others. Every fourth round is
-   * round-robin, so that the others do not starve.
+   * Usually picks the segment that is furthest behind, so that it catches up and can share reads with the other segments. Every fourth
+   * round picks a segment round-robin, so that no segment starves.
    */
   #choose(): Lease | undefined {
     const lastToken = this.deps.store.lastToken()
@@ -129,7 +129,8 @@ export class EventFeed {
   }
 
   /**
-   * Sends a batch to the leaseholders. A client that hits backpressure still gets the rest of the batch, so that its segments stay aligned.
+   * Sends a batch to the leaseholders. A client that hits backpressure still gets the rest of the batch, so that its segments stay at the
+   * same position.
    */
   #distribute({ firstToken, events }: EventRun, hashes: readonly number[]): void {
     const { positions, earlier } = this.record

@@ -41,7 +41,7 @@ export class Lease {
     return this.permits > 0 && this.revocationTimer === undefined && !this.consumer.isBlocked
   }
 
-  /** The token up to which (inclusive) the segment has no unprocessed events. */
+  /** The token up to which (inclusive) all of the segment's events have been processed. */
   get passedToken(): number {
     return this.acknowledgedToken < this.sentToken ? this.acknowledgedToken : this.nextToken - 1
   }

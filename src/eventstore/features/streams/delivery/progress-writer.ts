@@ -23,9 +23,7 @@ export interface ProgressSource {
 const RETRY_MS = 1000
 const SKIPPED_INTERVAL_MS = 10_000
 
-/**
- * Stores the progress of one stream with group commit: one entry is in flight at a time, and reports that arrive meanwhile share the next.
- */
+/** Stores one stream's progress with group commit. One log entry is in flight at a time, and later reports share the next entry. */
 export class ProgressWriter {
   /** Progress that is not stored yet, keyed by generation and segment. */
   readonly #pending = new Map<string, SegmentProgress>()
@@ -64,8 +62,8 @@ export class ProgressWriter {
   }
 
   /**
-   * Schedules a position update for idle segments. Clients never acknowledge the events that a segment skips, so the server advances past
-   * them a few seconds later.
+   * Schedules a position update for idle segments. Clients never acknowledge the events that a segment skips, so the server advances the
+   * position past those events a few seconds later.
    */
   watchSkipped(): void {
     this.#skippedCheck.schedule(SKIPPED_INTERVAL_MS)
