@@ -76,3 +76,13 @@ t.test('a protected file system lets event files be destroyed only with evidence
   await unlinkEventFile(fs, pathOf(20), { kind: 'ordered' })
   t.strictSame(await fs.list('/events/orders'), [])
 })
+
+t.test('a protected file allows synchronous writes, fsyncs and reads', async t => {
+  const disk = new FaultyFileSystem({ seed: 1 })
+  const file = await protectEventFiles(disk, '.events').open(pathOf(0), 'create')
+  file.writeNow([Buffer.from('events')], 0)
+  file.syncNow()
+  t.equal(String(disk.files.get(pathOf(0))!.syncedContent), 'events')
+  const target = Buffer.alloc(4)
+  t.same([file.readNow(target, 2), String(target)], [4, 'ents'])
+})

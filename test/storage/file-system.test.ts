@@ -209,3 +209,13 @@ t.test('FaultyFileSystem', async t => {
     t.equal(fs.operations, operations + 2)
   })
 })
+
+t.test('NodeFileSystem reports a short synchronous read, and errors of synchronous calls', async t => {
+  const root = t.testdir({ file: 'abc' })
+  const fs = new NodeFileSystem()
+  const file = await fs.open(join(root, 'file'), 'write')
+  t.equal(file.readNow(Buffer.alloc(10), 1), 2)
+  await file.close()
+  t.throws(() => file.readNow(Buffer.alloc(1), 0), { name: 'StorageIoError', message: /^Cannot read / })
+  t.throws(() => file.syncNow(), { name: 'StorageIoError', message: /^Cannot sync / })
+})

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { ConfChangeType, encodeConfChange, Transition } from '../../../src/consensus/core/conf-change.js'
+import { Message, MessageType } from '../../../src/consensus/core/message.js'
 import { ProgressState } from '../../../src/consensus/core/progress.js'
 import { TraceLevel } from '../../../src/consensus/core/trace.js'
 import { type ConfState, EntryKind, type Index, Role } from '../../../src/consensus/core/types.js'
@@ -339,5 +340,19 @@ t.test(
       follower.applied.map(({ index }) => index),
       [11, 12]
     )
+  }
+)
+
+t.test(
+  'a candidate ignores MsgTimeoutNow, and follows a leader of its term that sends a snapshot',
+  async t => {
+    const { raft } = node({ snapshot: snapshotMeta(1, 1, confState([1, 2])) })
+    raft.becomeCandidate()
+    const { term } = raft
+    raft.step(Object.assign(new Message(MessageType.timeoutNow, 1, 2), { term }))
+    t.match(raft, { role: Role.candidate, term })
+    const snapshot = snapshotMeta(11, term, confState([1, 2]))
+    raft.step(Object.assign(new Message(MessageType.snapshot, 1, 2), { term, snapshot }))
+    t.same([raft.role, raft.leader, raft.log.committed], [Role.follower, 2, 11])
   }
 )

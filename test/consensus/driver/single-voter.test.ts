@@ -340,3 +340,13 @@ t.test('a write that fails for any reason other than a full disk stops the group
   log.release()
   t.equal(await propose(consensus, 2, 'b'), 'result of b')
 })
+
+t.test('a running group cannot be started again, and a stopped one accepts no requests', async t => {
+  const consensus = consensusOver(new HeldLog())
+  await consensus.open(new Map())
+  await consensus.start(1, new Recorder(), START)
+  await t.rejects(consensus.start(1, new Recorder(), START), /already running/)
+  await t.rejects(consensus.proposeMembership(2, []), /not running on this node/)
+  await consensus.close()
+  await t.rejects(consensus.proposeMembership(1, []), /group 1 is not running/)
+})

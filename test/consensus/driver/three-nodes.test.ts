@@ -335,3 +335,16 @@ t.test('a returning member can finish starting while new entries keep arriving',
   await cluster.settle()
   await started
 })
+
+t.test('shutdown rejects a proposal that is waiting for a leader as not stored', async t => {
+  const cluster = await TestCluster.start({ options: { timing: { closeTimeoutMs: 50 } } })
+  cluster.network.isolate('c')
+  await cluster.until(() => cluster.c.status.leader === undefined)
+  const rejected = t.rejects(
+    cluster.c.consensus.propose(GROUP, Buffer.from('x')),
+    /not stored.* shutting down/
+  )
+  const closing = cluster.c.consensus.close()
+  await cluster.advance(200)
+  await Promise.all([closing, rejected])
+})

@@ -3,7 +3,8 @@ import t from 'tap'
 import { Message, MessageType } from '../../../src/consensus/core/message.js'
 import type { GroupMessage } from '../../../src/consensus/ports.js'
 import { FrameAssembler, packFrames } from '../../../src/consensus/wire/index.js'
-import { Section } from '../../../src/consensus/wire/pack-frames.js'
+import { writeRecord } from '../../../src/consensus/wire/message-record.js'
+import { FRAME_MESSAGES_MAX, Section } from '../../../src/consensus/wire/pack-frames.js'
 import { beginFrame } from '../../../src/peers/frames/index.js'
 import {
   decodeGone,
@@ -174,3 +175,15 @@ function withLongerRecord(frame: Buffer): Buffer {
   longer.writeUInt32BE(longer.readUInt32BE(7) + 2, 7)
   return longer
 }
+
+t.test('a frame with too many messages is rejected', async t => {
+  const writer = beginFrame(FrameKind.messages, 1024 * 1024)
+  writer.u8(Section.records)
+  writer.u32(9 * (FRAME_MESSAGES_MAX + 1))
+  const message = new Message(MessageType.timeoutNow, 1, 2)
+  for (let i = 0; i <= FRAME_MESSAGES_MAX; i++) {
+    writer.u32(5)
+    writeRecord(writer, { group: 1, message })
+  }
+  t.throws(() => unpack([writer.finish()]), /more than 65536 messages/)
+})

@@ -16,7 +16,11 @@ import { join } from 'node:path'
 import t from 'tap'
 import { DirectoryLock } from '../../../plugins/journal/directory-lock.js'
 import { LockFile } from '../../../plugins/journal/lock-file.js'
-import { currentProcessIdentity } from '../../../plugins/journal/process-identity.js'
+import {
+  currentProcessIdentity,
+  isRunning,
+  parseIdentity
+} from '../../../plugins/journal/process-identity.js'
 import { type Clock, type Logger, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { escapeRegExp } from '../../support/regexp.js'
 import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
@@ -284,3 +288,23 @@ t.test('failing to renew the lock logs one warning and does not stop the server'
 function idIn(path: string): string | undefined {
   return existsSync(path) ? /"id":"([^"]+)"/.exec(readFileSync(path, 'utf8'))?.[1] : undefined
 }
+
+t.test('JSON that does not describe a process names no holder', async t => {
+  for (const content of ['null', '7', '{"pid":"7"}', '{"pid":7,"place":1}'])
+    t.equal(parseIdentity(content), undefined, content)
+})
+
+t.test('without /proc, a holder counts as running if it exists, even under another user', async t => {
+  // No process has this pid, so it has no entry in /proc.
+  const holder = { pid: 2 ** 30, started: '', place: '' }
+  let code: string | undefined
+  const kill = () => {
+    if (code !== undefined) throw Object.assign(new Error(code), { code })
+    return true as const
+  }
+  t.intercept(process, 'platform', { value: 'darwin' })
+  t.intercept(process, 'kill', { value: kill })
+  const results: boolean[] = []
+  for (code of [undefined, 'EPERM', 'ESRCH']) results.push(await isRunning(holder))
+  t.same(results, [true, true, false])
+})

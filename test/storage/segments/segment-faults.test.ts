@@ -105,3 +105,33 @@ t.test('a cursor that retention overtakes fails instead of skipping events', asy
   await reopened.retention.removeBefore(3)
   await t.rejects(async () => cursor.next(10, 10_000), new EventDeletedError(1, 3))
 })
+
+t.test("a repair without a quarantine refuses to overwrite another history's events", async t => {
+  const [{ disk, segments }, other] = [await filled(), await filled()]
+  const foreignDisk = newDisk()
+  const foreign = await openEmpty(foreignDisk)
+  foreign.append({ ...new Model().transaction([10]), logTerm: 9 })
+  foreign.seal()
+  await checkpoint(foreign)
+  disk.put(fileOf(0), foreignDisk.contentOf(fileOf(0)))
+  await segments.integrity.check(0)
+  await t.rejects(
+    segments.integrity.repair(0, [other.segments.integrity.source], async () => []),
+    /Refusing to overwrite/
+  )
+  t.same(disk.contentOf(fileOf(0)), foreignDisk.contentOf(fileOf(0)))
+})
+
+t.test('a rewritten segment is not installed over one that has been replaced in the meantime', async t => {
+  const { segments } = await filled()
+  const rewrite = (version: number) =>
+    segments.versions.rewrite(0, {
+      version,
+      path: `${DIRECTORY}/next-${version}`,
+      replacements: async () => new Map()
+    })
+  const [installOlder, installNewer] = [await rewrite(1), await rewrite(2)]
+  await installNewer()
+  await t.rejects(installOlder(), /has been replaced or deleted/)
+  t.equal(segments.segmentOf(0).version, 2)
+})
