@@ -15,14 +15,14 @@ export interface CliCommand {
   /** The exit code for any failure. Defaults to the HTTP status, or 1 if there was no response. */
   readonly failureCode?: number
   /**
-   * Runs the command. Resolves with the text for standard output, a stream of text chunks, or the text and an exit code. `server` sends
-   * HTTP requests, and `warn` writes a line to standard error.
+   * Runs the command. Resolves with the text for standard output if any, a stream of text chunks, or the text and an exit code. `server`
+   * sends HTTP requests, and `warn` writes a line to standard error.
    */
   run(
     args: ParsedArguments,
     server: AdminClient,
     warn: (text: string) => void
-  ): Promise<string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number }>
+  ): Promise<string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number } | undefined>
 }
 
 /** A command together with its name and its position in the help output. */
@@ -36,16 +36,7 @@ export interface NamedCommand extends CliCommand {
 }
 
 /** A command that calls a running server. Its name, options, output and exit codes match those of `axonserver-cli`. */
-export interface AdminCommand extends NamedCommand {
-  readonly group:
-    | 'Cluster'
-    | 'Context'
-    | 'Replication group'
-    | 'Events'
-    | 'Applications'
-    | 'Users'
-    | 'Metrics'
-  readonly options: readonly OptionDefinition[]
-  /** A working example, without the leading `myelin`. */
-  readonly example: string
+export interface AdminCommand extends Omit<NamedCommand, 'group'> {
+  /** A working example, without the leading `myelin`. Defaults to the name. */
+  readonly example?: string
 }

@@ -4,10 +4,7 @@ import { byName, fittedTable, sortedTable } from './table.js'
 
 export const applications: AdminCommand = {
   name: 'applications',
-  group: 'Applications',
   summary: 'list the registered applications and their roles',
-  options: [],
-  example: 'applications',
   run: (_args, client) =>
     client.list<ApplicationJson>('/v1/public/applications', listed =>
       sortedTable(
@@ -25,7 +22,6 @@ const TOKEN_CHARACTERS_MIN = 16
 
 export const registerApplication: AdminCommand = {
   name: 'register-application',
-  group: 'Applications',
   summary: 'register an application, with an access token and roles',
   description:
     'Prints the token, which is shown only once. If the application already exists, updates its description and roles and keeps its token.',
@@ -74,23 +70,19 @@ function rolesPerContext(texts: readonly string[]): { context: string; roles: st
 
 export const deleteApplication: AdminCommand = {
   name: 'delete-application',
-  group: 'Applications',
   summary: 'delete an application and revoke its token',
   description: "The application's open streams are closed immediately.",
   options: [{ flags: '-a, --application <name>', description: 'name of the application', isRequired: true }],
   example: 'delete-application -a shop',
   run: async (args, client) => {
     await client.change('DELETE', `/v1/applications/${encodeURIComponent(args.required('application'))}`)
-    return ''
   }
 }
 
 export const clients: AdminCommand = {
   name: 'clients',
-  group: 'Applications',
   summary: 'list the clients connected to the cluster',
   options: [{ flags: '-c, --context <name>', description: 'list only the clients of this context' }],
-  example: 'clients',
   run: async (args, client) => {
     const listed = (await client.get<ClientJson[]>('/v1/components/clients'))
       .filter(({ context }) => context === (args.text('context') ?? context))

@@ -7,10 +7,7 @@ import { sortedTable } from './table.js'
 /** Prints the table to standard output, where scripts parse it, and any health findings to standard error. */
 export const cluster: AdminCommand = {
   name: 'cluster',
-  group: 'Cluster',
   summary: 'list the nodes of the cluster, and report any problems',
-  options: [],
-  example: 'cluster',
   failureCode: 1,
   run: async (_args, client, warn) => {
     const text = await client.list<NodeJson>('/v1/public', nodes =>

@@ -30,43 +30,20 @@ import { scrub } from './scrub.js'
 import { status } from './status.js'
 import { deleteUser, registerUser, users } from './users.js'
 
-/** The admin commands, in the order in which the help and the documentation list them. */
-export const ADMIN_COMMANDS: readonly AdminCommand[] = [
-  initCluster,
-  registerNode,
-  unregisterNode,
-  cluster,
-  status,
-  scrub,
-  repair,
-  quorumRecovery,
-  recoveries,
-  ...quarantineCommands,
-  updateLicense,
-  registerContext,
-  contexts,
-  updateContext,
-  convertContext,
-  deleteContext,
-  addNodeToContext,
-  deleteNodeFromContext,
-  registerReplicationGroup,
-  replicationGroups,
-  deleteReplicationGroup,
-  addNodeToReplicationGroup,
-  deleteNodeFromReplicationGroup,
-  transferLeadership,
-  events,
-  registerApplication,
-  applications,
-  deleteApplication,
-  clients,
-  processors,
-  registerUser,
-  users,
-  deleteUser,
-  metrics
-]
+/** The admin commands by heading, in the order in which the help and the documentation list them. */
+const GROUPS: Record<string, readonly AdminCommand[]> = {
+  Cluster: [initCluster, registerNode, unregisterNode, cluster, status, scrub, repair, quorumRecovery, recoveries, ...quarantineCommands, updateLicense],
+  Context: [registerContext, contexts, updateContext, convertContext, deleteContext, addNodeToContext, deleteNodeFromContext],
+  'Replication group': [registerReplicationGroup, replicationGroups, deleteReplicationGroup, addNodeToReplicationGroup, deleteNodeFromReplicationGroup, transferLeadership],
+  Events: [events],
+  Applications: [registerApplication, applications, deleteApplication, clients, processors],
+  Users: [registerUser, users, deleteUser],
+  Metrics: [metrics]
+}
+
+export const ADMIN_COMMANDS = Object.entries(GROUPS).flatMap(([group, commands]) =>
+  commands.map(command => ({ group, options: [], example: command.name, ...command }))
+)
 
 /** The options of every admin command. If a command uses the same short flag for something else, only the long form is available. */
 export const COMMON_OPTIONS: readonly OptionDefinition[] = [

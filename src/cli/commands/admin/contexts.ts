@@ -17,10 +17,7 @@ import { formatMembers, sortedTable } from './table.js'
 
 export const contexts: AdminCommand = {
   name: 'contexts',
-  group: 'Context',
   summary: 'list the contexts with their leaders and members',
-  options: [],
-  example: 'contexts',
   run: (_args, client) =>
     client.list<ContextJson>('/v1/public/context', listed =>
       sortedTable(
@@ -32,7 +29,6 @@ export const contexts: AdminCommand = {
 
 export const registerContext: AdminCommand = {
   name: 'register-context',
-  group: 'Context',
   summary: 'create a context',
   description:
     'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created from the given nodes or, if none are given, from all admin nodes as PRIMARY.',
@@ -58,13 +54,11 @@ export const registerContext: AdminCommand = {
     })
     // The message lists any properties that have no effect.
     if (Object.keys(metaData).length > 0) warn(message)
-    return ''
   }
 }
 
 export const updateContext: AdminCommand = {
   name: 'update-context',
-  group: 'Context',
   summary: 'change the properties of a context',
   description:
     'Properties that you do not specify are left unchanged. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see docs/concepts/retention.md.',
@@ -76,13 +70,11 @@ export const updateContext: AdminCommand = {
   run: async (args, client, warn) => {
     const path = `/v1/context/${encodeURIComponent(args.required('context'))}`
     warn(await client.change('PATCH', path, args.map('property')))
-    return ''
   }
 }
 
 export const convertContext: AdminCommand = {
   name: 'convert-context',
-  group: 'Context',
   summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
   description:
     'The context stays available, and keeps its events, tokens and snapshots. New aggregate events get their position as their sequence number, so sequence numbers will have gaps. Read docs/how-to/migrate-to-axon-framework-5.md first.',
@@ -102,7 +94,6 @@ export const convertContext: AdminCommand = {
 
 export const deleteContext: AdminCommand = {
   name: 'delete-context',
-  group: 'Context',
   summary: 'delete a context and all of its events',
   options: [CONTEXT_OPTION, PRESERVE_OPTION, YES_OPTION],
   example: 'delete-context -c orders',
@@ -110,13 +101,11 @@ export const deleteContext: AdminCommand = {
     const name = args.required('context')
     await confirmName(args, name, `This deletes the context ${name}. ${describeEventDeletion(args)}`)
     await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${preserveQuery(args)}`)
-    return ''
   }
 }
 
 export const addNodeToContext: AdminCommand = {
   name: 'add-node-to-context',
-  group: 'Context',
   summary: 'add a node to a context, or change its role',
   description:
     "The node joins the context's replication group, and therefore every context in that group. To change the role, run the command again with a different one.",
@@ -127,7 +116,6 @@ export const addNodeToContext: AdminCommand = {
 
 export const deleteNodeFromContext: AdminCommand = {
   name: 'delete-node-from-context',
-  group: 'Context',
   summary: 'remove a node from a context',
   description: "The node leaves the context's replication group, and therefore every context in that group.",
   options: [CONTEXT_OPTION, NODE_OPTION, PRESERVE_OPTION],

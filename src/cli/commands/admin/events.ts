@@ -14,7 +14,6 @@ const AGGREGATING = /\b(groupby|count|min|max|avg|sum)\s*\(/i
 
 export const events: AdminCommand = {
   name: 'events',
-  group: 'Events',
   summary: 'show the newest events, the events of an aggregate, or the results of a query',
   description:
     'The optional argument is a query in the search language (see docs/reference/search-language.md). With -o json, each line is one JSON object with all columns, and long values are not truncated.',

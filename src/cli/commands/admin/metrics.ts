@@ -7,12 +7,10 @@ const PATH = '/actuator/metrics'
 
 export const metrics: AdminCommand = {
   name: 'metrics',
-  group: 'Metrics',
   summary: 'list a node\'s metrics whose names start with "axon"',
   description:
     'Each line shows the count or value, summed over all tags and truncated to an integer. With -o json, prints an object with the exact values. If the actuator has its own port (management.server.port), specify that port with -S.',
   options: [{ flags: '--all', description: 'list all metrics, regardless of name' }],
-  example: 'metrics',
   run: async (args, client, warn) => {
     const { names } = await client.get<MetricNames>(PATH)
     const values: [name: string, value: number][] = []

@@ -7,7 +7,6 @@ import { queryString } from './members.js'
 
 export const initCluster: AdminCommand = {
   name: 'init-cluster',
-  group: 'Cluster',
   summary: 'bootstrap a new cluster on this node',
   description:
     'Creates the contexts _admin and default, with this node as their leader. Run it only on the first node; the other nodes join with register-node. The command is idempotent.',
@@ -24,7 +23,6 @@ export const initCluster: AdminCommand = {
         ? `/v2/cluster/init${queryString({ context, dcb: 'true' })}`
         : `/v1/context/init${queryString({ context })}`
     )
-    return ''
   }
 }
 
@@ -32,7 +30,6 @@ const INTERNAL_PORT = '8224'
 
 export const registerNode: AdminCommand = {
   name: 'register-node',
-  group: 'Cluster',
   summary: 'add a new node to a cluster',
   description:
     'Send this command to the new node (-S), which then joins through the existing node given with -h. By default, it joins all contexts as PRIMARY. Their events are replicated in the background after the command returns.',
@@ -67,20 +64,17 @@ export const registerNode: AdminCommand = {
       context: context ?? null,
       noContexts: noContexts || null
     })
-    return ''
   }
 }
 
 export const unregisterNode: AdminCommand = {
   name: 'unregister-node',
-  group: 'Cluster',
   summary: 'permanently remove a node from the cluster',
   description: 'Removes the node from every context first. This works even if the node is down.',
   options: [{ flags: '-n, --node <name>', description: 'name of the node to remove', isRequired: true }],
   example: 'unregister-node -n node-3',
   run: async (args, client) => {
     await client.change('DELETE', `/v1/cluster/${encodeURIComponent(args.required('node'))}`)
-    return ''
   }
 }
 
@@ -88,7 +82,6 @@ const LICENSE_PATH = '/v1/cluster/upload-license'
 
 export const updateLicense: AdminCommand = {
   name: 'update-license',
-  group: 'Cluster',
   summary: 'upload a license file (no effect)',
   description:
     'Provided for compatibility with scripts written for Axon Server. Myelin does not need a license key, and discards the file.',
@@ -99,7 +92,6 @@ export const updateLicense: AdminCommand = {
       part: 'licenseFile',
       fileName: 'axoniq.license'
     })
-    return ''
   }
 }
 

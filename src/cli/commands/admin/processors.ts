@@ -10,7 +10,6 @@ const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
 
 export const processors: AdminCommand = {
   name: 'processors',
-  group: 'Applications',
   summary: 'list event processors and their lag, or start, pause, split, merge or move one',
   description:
     'The lag is the number of events after the position of the slowest claimed segment. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',

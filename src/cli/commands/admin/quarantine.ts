@@ -12,12 +12,9 @@ const OPERANDS = { usage: '<id>', description: 'ID of the entry, as shown by "my
 export const quarantineCommands: readonly AdminCommand[] = [
   {
     name: 'quarantine list',
-    group: 'Cluster',
     summary: "list a node's quarantined event files, which no replica uses anymore",
     description:
       'The node purges an entry automatically once other members have intact copies of the same events.',
-    options: [],
-    example: 'quarantine list',
     run: async (_args, client) => {
       const entries = await client.get<QuarantineStatus[]>(PATH, LIST_MS_MAX)
       if (client.isJson) return `${JSON.stringify(entries)}\n`
@@ -26,7 +23,6 @@ export const quarantineCommands: readonly AdminCommand[] = [
   },
   {
     name: 'quarantine restore',
-    group: 'Cluster',
     summary: 'restore a quarantine entry as the event store of a new context',
     operands: OPERANDS,
     options: [{ flags: '--as <name>', description: 'name of the new context', isRequired: true }],
@@ -46,7 +42,6 @@ export const quarantineCommands: readonly AdminCommand[] = [
   },
   {
     name: 'quarantine purge',
-    group: 'Cluster',
     summary: 'permanently delete a quarantine entry',
     description: 'This cannot be undone, and the entry may hold the last copy of some events.',
     operands: OPERANDS,

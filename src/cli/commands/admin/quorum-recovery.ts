@@ -11,7 +11,6 @@ const PREVIEW_MS_MAX = 30_000
 
 export const quorumRecovery: AdminCommand = {
   name: 'continue-alone',
-  group: 'Cluster',
   summary: 'recover from permanent quorum loss, using the data of one surviving node',
   description:
     'Send this command to the surviving node. It shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read docs/how-to/recover-from-quorum-loss.md first.',
@@ -70,10 +69,7 @@ function describeOutcome(node: string, replicas: readonly ReplicaSummary[], isCl
 
 export const recoveries: AdminCommand = {
   name: 'recoveries',
-  group: 'Cluster',
   summary: 'list past quorum-loss recoveries and the events that each preserved',
-  options: [],
-  example: 'recoveries',
   run: (_args, client) =>
     client.list<RecoveryRecord>(
       '/v1/recoveries',

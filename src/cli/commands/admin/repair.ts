@@ -6,7 +6,6 @@ import { describeCorruption } from './scrub.js'
 
 export const repair: AdminCommand = {
   name: 'repair',
-  group: 'Cluster',
   summary: 'restore events that are corrupt on every replica from a backup, or accept their loss',
   description:
     'Nodes repair each other automatically, so you need this command only if no replica has the events intact. Send it to the node that "myelin status" names, and read docs/how-to/repair-corruption.md first. The exit code is 1 if any corruption remains.',

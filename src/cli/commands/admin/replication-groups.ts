@@ -24,10 +24,7 @@ const GROUP_OPTION: OptionDefinition = {
 
 export const replicationGroups: AdminCommand = {
   name: 'replication-groups',
-  group: 'Replication group',
   summary: 'list the replication groups with their leaders and members',
-  options: [],
-  example: 'replication-groups',
   run: (_args, client) =>
     client.list<GroupJson>('/v1/public/replicationgroups', groups =>
       sortedTable(
@@ -39,7 +36,6 @@ export const replicationGroups: AdminCommand = {
 
 export const registerReplicationGroup: AdminCommand = {
   name: 'register-replication-group',
-  group: 'Replication group',
   summary: 'create a replication group',
   options: [
     GROUP_OPTION,
@@ -54,13 +50,11 @@ export const registerReplicationGroup: AdminCommand = {
       changePending: false,
       pendingSince: 0
     })
-    return ''
   }
 }
 
 export const deleteReplicationGroup: AdminCommand = {
   name: 'delete-replication-group',
-  group: 'Replication group',
   summary: 'delete a replication group, its contexts and all of their events',
   options: [GROUP_OPTION, PRESERVE_OPTION, YES_OPTION],
   example: 'delete-replication-group -g sales',
@@ -72,13 +66,11 @@ export const deleteReplicationGroup: AdminCommand = {
       `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
     )
     await client.change('DELETE', `/v1/replicationgroups/${encodeURIComponent(name)}${preserveQuery(args)}`)
-    return ''
   }
 }
 
 export const addNodeToReplicationGroup: AdminCommand = {
   name: 'add-node-to-replication-group',
-  group: 'Replication group',
   summary: 'add a node to a replication group, or change its role',
   options: [GROUP_OPTION, NODE_OPTION, ROLE_OPTION],
   example: 'add-node-to-replication-group -g sales -n node-3',
@@ -87,7 +79,6 @@ export const addNodeToReplicationGroup: AdminCommand = {
 
 export const deleteNodeFromReplicationGroup: AdminCommand = {
   name: 'delete-node-from-replication-group',
-  group: 'Replication group',
   summary: 'remove a node from a replication group',
   options: [GROUP_OPTION, NODE_OPTION, PRESERVE_OPTION],
   example: 'delete-node-from-replication-group -g sales -n node-3',
@@ -97,7 +88,6 @@ export const deleteNodeFromReplicationGroup: AdminCommand = {
 
 export const transferLeadership: AdminCommand = {
   name: 'transfer-leadership',
-  group: 'Replication group',
   summary: 'transfer the leadership of a replication group to another node',
   description: 'Useful before shutting down a machine, for example. Prints the new leader.',
   options: [

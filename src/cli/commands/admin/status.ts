@@ -15,12 +15,9 @@ interface Status extends Partial<HealthReport> {
 
 export const status: AdminCommand = {
   name: 'status',
-  group: 'Cluster',
   summary: 'summarize the health of the cluster in one line, then list any findings',
   description:
     'The exit code is 0 for OK, 1 for WARNING (everything works, but the cluster is at risk), 2 for CRITICAL, and 3 for UNKNOWN (the node does not respond, or rejects the request).',
-  options: [],
-  example: 'status',
   failureCode: EXIT_CODES.UNKNOWN,
   run: async (_args, client) => {
     const found = await fetchStatus(client).catch(

@@ -5,10 +5,7 @@ import { sortedTable } from './table.js'
 
 export const users: AdminCommand = {
   name: 'users',
-  group: 'Users',
   summary: 'list the users (with -o json, including their roles)',
-  options: [],
-  example: 'users',
   run: (_args, client) =>
     client.list<UserJson>('/v1/public/users', listed =>
       sortedTable(
@@ -20,7 +17,6 @@ export const users: AdminCommand = {
 
 export const registerUser: AdminCommand = {
   name: 'register-user',
-  group: 'Users',
   summary: 'create a user, or change the password or roles of an existing user',
   description: 'Prompts for the password unless -p or --no-password is given.',
   options: [
@@ -49,18 +45,15 @@ export const registerUser: AdminCommand = {
       password,
       roles: roles.length === 0 ? null : roles
     })
-    return ''
   }
 }
 
 export const deleteUser: AdminCommand = {
   name: 'delete-user',
-  group: 'Users',
   summary: 'delete a user',
   options: [{ flags: '-u, --username <name>', description: 'name of the user', isRequired: true }],
   example: 'delete-user -u ann',
   run: async (args, client) => {
     await client.change('DELETE', `/v1/users/${encodeURIComponent(args.required('username'))}`)
-    return ''
   }
 }
