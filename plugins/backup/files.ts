@@ -28,16 +28,6 @@ export async function sizeOf(fs: FileSystem, path: string): Promise<number> {
   return file.size().finally(() => file.close())
 }
 
-export async function readFile(fs: FileSystem, path: string): Promise<Buffer> {
-  const file = await fs.open(path, 'read')
-  try {
-    const content = Buffer.allocUnsafe(await file.size())
-    return content.subarray(0, await file.read(content, 0))
-  } finally {
-    await file.close()
-  }
-}
-
 /** Reads up to `bytes` bytes from the start of a file, in chunks of 1 MiB. */
 export async function* readChunks(fs: FileSystem, path: string, bytes: number): AsyncGenerator<Buffer> {
   if (bytes === 0) return

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import type { GroupPosition } from '../../src/consensus/index.js'
 import type { GroupCheckpoint, PortableCheckpoint } from '../../src/eventstore/index.js'
-import type { FileSystem, SegmentSummary } from '../../src/storage/index.js'
-import { readFile, sha256Of, writeFile } from './files.js'
+import { type FileSystem, readFile, type SegmentSummary } from '../../src/storage/index.js'
+import { sha256Of, writeFile } from './files.js'
 import type { Gap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */

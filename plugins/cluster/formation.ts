@@ -11,7 +11,7 @@ import {
 } from '../../src/cluster/index.js'
 import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
 import type { PeerAddress } from '../../src/peers/index.js'
-import type { FileSystem } from '../../src/storage/index.js'
+import { type FileSystem, readFile } from '../../src/storage/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const DEFAULT_CONTEXT = 'default'
@@ -100,22 +100,12 @@ async function findTemplate(formation: FormationOptions): Promise<ParsedTemplate
   const property = `${PREFIX}.clustertemplate.path`
   const file = settings.string(property)!
   const exists = await fs.exists(file)
-  const template = exists ? await readTemplate(file, await readText(fs, file), own) : undefined
+  const template = exists ? await readTemplate(file, String(await readFile(fs, file)), own) : undefined
   if (template !== undefined || (!exists && !settings.isSet(property))) return template
   const reason = exists ? `does not contain the key ${PREFIX}.cluster-template` : 'does not exist'
   wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct this and restart the node, or form the cluster in another way (see docs/how-to/form-a-cluster.md)`
   log.warn(wait.unusedTemplate)
   return undefined
-}
-
-async function readText(fs: FileSystem, path: string): Promise<string> {
-  const file = await fs.open(path, 'read')
-  try {
-    const content = Buffer.alloc(await file.size())
-    return content.toString('utf8', 0, await file.read(content, 0))
-  } finally {
-    await file.close()
-  }
 }
 
 /** Returns the contexts to create as DCB contexts. `autocluster.dcb` is `true` for all, `false` for none, or a list of names. */

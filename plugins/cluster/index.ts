@@ -85,9 +85,6 @@ export default definePlugin({
       bound =>
         new ClusterAdministration({
           cluster: bound.get(ClusterToken),
-          describe: nodeDescription(bound, settings),
-          randomId: randomUUID,
-          clock: bound.get(Clock),
           wait: bound.get(FormationStatus),
           warnings: configurationFindings(settings, bound.get(Clock).now()),
           http: {
@@ -121,11 +118,10 @@ export default definePlugin({
     await cluster.open()
     const administration = services.get(Administration) as ClusterAdministration
     const messaging = services.get(MessagingToken)
-    const describe = nodeDescription(services, settings)
     warnOnEvenPrimaries(administration, log)
     warnOnOpenFileLimit(administration, () => services.get(EventStoreToken).stores().length, log)
     const healthLog = new HealthLog(administration, services.get(Clock), log)
-    messaging.follow(clientNodes(cluster, describe))
+    messaging.follow(clientNodes(cluster))
     messaging.processorBalancer.follow(balancingPlan(cluster, administration.node))
     await startFormation(administration, {
       applyTemplate: template => administration.applyTemplate(template),
@@ -134,7 +130,7 @@ export default definePlugin({
       log,
       clock: services.get(Clock),
       guard: cluster.bootstrapGuard,
-      own: describe(),
+      own: cluster.options.describe(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: services.get(FormationStatus)
     })

@@ -22,7 +22,9 @@ export interface CliCommand {
     args: ParsedArguments,
     server: AdminClient,
     warn: (text: string) => void
-  ): Promise<string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number } | undefined>
+  ): Promise<
+    string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number } | undefined
+  >
 }
 
 /** A command together with its name and its position in the help output. */

@@ -1,4 +1,4 @@
-import { type Clock, Mutex } from '../kernel/index.js'
+import { Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type {
   Administration,
@@ -25,14 +25,11 @@ import {
   type ContextRecord,
   type GroupRecord,
   type NodeAndRole,
-  type NodeDescription
+  toNodeInfo
 } from './metadata/records.js'
 
 export interface ClusterAdministrationOptions {
   readonly cluster: Cluster
-  readonly describe: () => NodeDescription
-  readonly randomId: () => string
-  readonly clock: Clock
   readonly wait?: Readonly<FormationStatus>
   /** Warnings about this node's configuration, which are included in every health report. */
   readonly warnings?: HealthReport['findings']
@@ -78,7 +75,7 @@ export class ClusterAdministration implements Administration {
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
     return this.#initialisation.run(async () => {
       for (const name of contexts) checkName(name)
-      const { admin, record, changes } = this.options.cluster
+      const { admin, record, changes, options } = this.options.cluster
       if (this.isInitialised) {
         // Repeating the command succeeds on the node that bootstrapped the cluster.
         if (record === undefined || record.member === BOOTSTRAP_MEMBER_ID) return
@@ -88,11 +85,11 @@ export class ClusterAdministration implements Administration {
         )
       }
       await admin.bootstrap()
-      const cluster = this.options.randomId()
+      const cluster = options.randomId()
       await changes.send({
         kind: 'initialise',
         cluster,
-        node: this.options.describe(),
+        node: options.describe(),
         contexts,
         ...(dcbContexts.length > 0 && { dcbContexts })
       })
@@ -103,7 +100,8 @@ export class ClusterAdministration implements Administration {
   applyTemplate(template: ClusterTemplate): Promise<void> {
     return this.#initialisation.run(async () => {
       if (this.isInitialised) return
-      const { cluster, randomId, describe } = this.options
+      const { cluster } = this.options
+      const { randomId, describe } = cluster.options
       await cluster.admin.bootstrap()
       await cluster.changes.send({ kind: 'applyTemplate', cluster: randomId(), node: describe(), template })
     })
@@ -167,9 +165,9 @@ export class ClusterAdministration implements Administration {
   }
 
   nodes(): NodeInfo[] {
-    const { cluster, describe } = this.options
+    const { cluster } = this.options
     const { nodes } = cluster.admin.metadata
-    if (nodes.length === 0) return [toNodeInfo(describe(), true)]
+    if (nodes.length === 0) return [toNodeInfo(cluster.options.describe(), true)]
     const connected = new Set([cluster.record?.name, ...cluster.connected()])
     return nodes
       .filter(({ leaving }) => leaving === undefined)
@@ -247,7 +245,7 @@ export class ClusterAdministration implements Administration {
       contexts: this.#shownContexts(),
       metadata: cluster.admin.metadata,
       reports: cluster.reports,
-      membersOf: group => cluster.membersOf(group)
+      consensus: cluster.options.consensus
     })
   }
 
@@ -321,7 +319,7 @@ export class ClusterAdministration implements Administration {
   }
 
   #now(): number {
-    return this.options.clock.now()
+    return this.options.cluster.options.clock.now()
   }
 }
 
@@ -332,18 +330,4 @@ function preserveField(removal: RemovalOptions | undefined): { preserve?: true }
 
 function rolesOf({ members }: GroupRecord): NodeAndRole[] {
   return members.map(({ node, role }) => ({ node, role }))
-}
-
-function toNodeInfo(node: NodeDescription, connected: boolean): NodeInfo {
-  const { name, host, grpcPort, httpPort, internalHost, internalPort, tags } = node
-  return {
-    name,
-    hostName: host,
-    grpcPort,
-    httpPort,
-    internalHostName: internalHost,
-    grpcInternalPort: internalPort,
-    connected,
-    tags
-  }
 }

@@ -1,4 +1,3 @@
-import type { Member } from '../consensus/index.js'
 import type { Timer } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
@@ -41,7 +40,7 @@ export class Cluster {
   #isLeaving = false
   #isStopped = false
 
-  constructor(private readonly options: ClusterOptions) {
+  constructor(readonly options: ClusterOptions) {
     const components = createComponents(options, {
       connected: () => this.connected(),
       reconcile: () => this.#reconcile(),
@@ -113,11 +112,6 @@ export class Cluster {
       .peers()
       .filter(({ isConnected }) => isConnected)
       .map(({ node }) => node)
-  }
-
-  /** Returns the actual members of a group, or undefined if this node has no replica of it. */
-  membersOf(group: number): readonly Member[] | undefined {
-    return this.options.consensus.membershipOf(group)?.members
   }
 
   /** Transfers the leadership of a context, even if another node is the leader. Resolves with the name of the new leader's node. */

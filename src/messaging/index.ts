@@ -17,7 +17,7 @@ export {
   MessagingToken
 } from './messaging.js'
 export type { PeerOptions } from './peers/peer-options.js'
-export type { ClientNode, MessagingPeers } from './peers/served-contexts.js'
+export type { MessagingPeers } from './peers/served-contexts.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instructions.js'
 export type { Platform } from './platform/platform.js'

@@ -73,3 +73,13 @@ export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFi
     throw error
   }
 }
+
+export async function readFile(fs: FileSystem, path: string): Promise<Buffer> {
+  const file = await fs.open(path, 'read')
+  try {
+    const content = Buffer.allocUnsafe(await file.size())
+    return content.subarray(0, await file.read(content, 0))
+  } finally {
+    await file.close()
+  }
+}

@@ -71,5 +71,5 @@ export function singleNodeCluster({
     },
     backupsServeMessages: false
   })
-  return { cluster, administration: new ClusterAdministration({ cluster, describe, randomId, clock }) }
+  return { cluster, administration: new ClusterAdministration({ cluster }) }
 }

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
-import type { FileSystem } from '../../../src/storage/index.js'
-import { hasSymbolicLink, readFile, removeTree, replaceFile, TEMPORARY_SUFFIX } from '../files.js'
+import { type FileSystem, readFile } from '../../../src/storage/index.js'
+import { hasSymbolicLink, removeTree, replaceFile, TEMPORARY_SUFFIX } from '../files.js'
 import { CONTEXTS_DIRECTORY, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
 

@@ -1,4 +1,4 @@
-import { joinRanges, savedFirstToken, subtractRanges } from '../../../src/eventstore/index.js'
+import { formatRanges, joinRanges, savedFirstToken, subtractRanges } from '../../../src/eventstore/index.js'
 import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
 import { gapsOf } from '../gaps.js'
@@ -129,11 +129,6 @@ export async function lostTokens(
     if (countOf(rest) < countOf(lost) && (await checks.isIntact(witness))) lost = rest
   }
   return lost
-}
-
-/** Formats ranges with inclusive bounds, such as "0 to 29, 40 to 49". */
-export function formatRanges(ranges: readonly TokenRange[]): string {
-  return ranges.map(([from, to]) => `${from} to ${to - 1}`).join(', ')
 }
 
 function tokensOf({ context: { checkpoint } }: SavedReplica): TokenRange {

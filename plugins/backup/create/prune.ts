@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { BACKUP_SUFFIX, findPlaceholderTokens } from '../../../src/eventstore/index.js'
+import { BACKUP_SUFFIX, findPlaceholderTokens, formatRanges } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, RetainedBackup } from '../backup-status.js'
@@ -9,7 +9,6 @@ import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../mani
 import { verifyContextFiles } from '../verify.js'
 import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
 import {
-  formatRanges,
   lostTokens,
   type PrunePolicy,
   planPruning,

@@ -1,31 +1,18 @@
-import type { Fork, Member } from '../../consensus/index.js'
+import type { Consensus, Fork, Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
-import type {
-  ClusterObservation,
-  ContextObservation,
-  ForkObservation,
-  HttpEndpoint,
-  MemberState,
-  SplitBrainObservation
-} from './observation.js'
+import type { ClusterObservation, ContextObservation, ForkObservation, MemberState } from './observation.js'
 
 /** The local state from which the cluster facts are collected. */
-export interface HealthSources {
-  /** This node's name in the metadata. */
-  readonly node: string
-  readonly notJoined: string | undefined
-  readonly split: SplitBrainObservation | undefined
-  readonly http: HttpEndpoint | undefined
+export interface HealthSources extends Pick<ClusterObservation, 'node' | 'notJoined' | 'split' | 'http'> {
   readonly nodes: readonly NodeInfo[]
   readonly contexts: readonly ContextRecord[]
   readonly metadata: ClusterMetadata
   readonly reports: NodeReports
-  /** Returns the actual members of a group, or undefined if this node has no replica of it. */
-  readonly membersOf: (group: number) => readonly Member[] | undefined
+  readonly consensus: Pick<Consensus, 'membershipOf'>
 }
 
 /** Collects the input for the health report. It makes no remote calls, because the nodes continuously report to each other. */
@@ -67,13 +54,13 @@ interface IndexedSources extends HealthSources {
 }
 
 function collectContextFacts(record: ContextRecord, indexed: IndexedSources): ContextObservation {
-  const { node: self, metadata, reports, membersOf, groupsOf, connected } = indexed
+  const { node: self, metadata, reports, consensus, groupsOf, connected } = indexed
   const desired = metadata.groupOf(record).members
   const leader = reports.leaderOf(record.group) ?? null
   const leaderReport = leader === null ? undefined : groupsOf(leader)?.get(record.group)
   const known = leaderReport ?? groupsOf(self)?.get(record.group)
   // Departing primaries count towards the quorum until they are removed.
-  const departing = (membersOf(record.group) ?? []).filter(
+  const departing = (consensus.membershipOf(record.group)?.members ?? []).filter(
     ({ node, role }) => role === 'PRIMARY' && !desired.some(member => member.node === node)
   )
   const replicas = [...connected].map(node => ({ node, report: groupsOf(node)?.get(record.group) }))

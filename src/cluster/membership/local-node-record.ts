@@ -1,9 +1,10 @@
-import { formatAddress, isSameHost, reasonOf } from '../../kernel/index.js'
+import { formatAddress, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import type { NodeDescription, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
+import { isSameNodeAddress } from './recovery-file.js'
 
 export interface LocalNodeRecordOptions extends ComponentOptions {
   readonly changes: MetadataWriter
@@ -66,11 +67,7 @@ function planRecordUpdate(
   if (!metadata.initialised) return undefined
   if (metadata.nodes.length === 0) return 'adopt'
   if (recorded === undefined) return undefined
-  const isMoved =
-    recorded.name !== node.name ||
-    !isSameHost(recorded.internalHost, node.internalHost) ||
-    recorded.internalPort !== node.internalPort
-  if (isMoved && metadata.nodes.length > 1) {
+  if (!isSameNodeAddress(recorded, node) && metadata.nodes.length > 1) {
     throw new ServerError(
       'AXONIQ-2500',
       `This node is registered in the cluster as ${formatNode(recorded)}, but was started as ${formatNode(node)}, so the other nodes cannot reach it. Either restore the previous values of axoniq.axonserver.name, internal-hostname, internal-domain and internal-port, or list the exact new name and address in recovery.json (see docs/how-to/move-nodes.md); neither loses data. If a quorum of the other nodes is running, you can instead unregister ${recorded.name} there and join this node with new, empty directories; keep the old ones until it has caught up. If the quorum is permanently lost, start the node with the most events with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-from-quorum-loss.md)`

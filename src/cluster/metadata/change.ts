@@ -1,5 +1,11 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
-import type { ContextSettings, NodeAndRole, NodeDescription, RecoveryDecision } from './records.js'
+import type {
+  ContextSettings,
+  NodeAddress,
+  NodeAndRole,
+  NodeDescription,
+  RecoveryDecision
+} from './records.js'
 
 /** The initial groups, contexts, applications and users of a new cluster. Tokens and passwords are already hashed. */
 export interface ClusterTemplate {
@@ -44,13 +50,7 @@ export type MetadataChange =
   /** Updates a node's record. `name` is its name before the change. */
   | { readonly kind: 'describeNode'; readonly name: string; readonly node: NodeDescription }
   /** Records a new name or internal address for the node with this member id in `_admin`. */
-  | {
-      readonly kind: 'moveNode'
-      readonly member: number
-      readonly name: string
-      readonly internalHost: string
-      readonly internalPort: number
-    }
+  | ({ readonly kind: 'moveNode'; readonly member: number } & NodeAddress)
   | { readonly kind: 'unregisterNode'; readonly name: string; readonly atMs: number }
   | {
       readonly kind: 'createGroup'

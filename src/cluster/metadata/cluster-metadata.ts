@@ -34,6 +34,8 @@ import { recoverContexts } from './recovery-changes.js'
 import { applyTemplate, assignPlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
+const findByName = lookupBy('name')
+const findByContextId = lookupBy('contextId')
 
 /** The desired state of the cluster, as a deterministic state machine over the committed entries of the `_admin` log. */
 export class ClusterMetadata {
@@ -94,7 +96,7 @@ export class ClusterMetadata {
   }
 
   findById(contextId: number): ContextRecord | undefined {
-    return indexById(this.#state.contexts).get(contextId)
+    return findByContextId(this.#state.contexts, contextId)
   }
 
   /**
@@ -284,26 +286,15 @@ function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
   }
 }
 
-const idIndexes = new WeakMap<readonly ContextRecord[], ReadonlyMap<number, ContextRecord>>()
-
-function indexById(contexts: readonly ContextRecord[]): ReadonlyMap<number, ContextRecord> {
-  if (!idIndexes.has(contexts))
-    idIndexes.set(contexts, new Map(contexts.map(record => [record.contextId, record])))
-  return idIndexes.get(contexts)!
-}
-
-interface Named {
-  readonly name: string
-}
-
-const nameIndexes = new WeakMap<readonly Named[], ReadonlyMap<string, Named>>()
-
-/** Looks up a record by name in an immutable list. The first call builds an index, so later calls take constant time. */
-function findByName<T extends Named>(records: readonly T[], name: string): T | undefined {
-  let index = nameIndexes.get(records)
-  if (index === undefined) {
-    index = new Map(records.map(record => [record.name, record]))
-    nameIndexes.set(records, index)
+/** Creates a lookup by one field for immutable lists. The first lookup in a list builds an index, so later ones take constant time. */
+function lookupBy<Key extends string>(key: Key) {
+  const indexes = new WeakMap<object, ReadonlyMap<unknown, unknown>>()
+  return <T extends Record<Key, unknown>>(records: readonly T[], value: T[Key]) => {
+    let index = indexes.get(records)
+    if (index === undefined) {
+      index = new Map(records.map(record => [record[key], record]))
+      indexes.set(records, index)
+    }
+    return index.get(value) as T | undefined
   }
-  return index.get(name) as T | undefined
 }

@@ -58,15 +58,14 @@ export function setMember(
 ): MetadataState {
   const group = findGroup(state, name)
   const role = checkRole(desired)
-  checkNode(state, node)
+  const { member } = checkNode(state, node)
   if (role !== 'PRIMARY') checkNotLastPrimary(group, node)
   if (name === ADMIN_CONTEXT && role === 'MESSAGING_ONLY')
     throw new ServerError(
       'AXONIQ-2311',
       `${ADMIN_CONTEXT} cannot have MESSAGING_ONLY members, because it routes no messages and every node already replicates it. Remove ${node} from it, or make it a PRIMARY`
     )
-  const id =
-    name === ADMIN_CONTEXT ? state.nodes.find(other => other.name === node)!.member : state.nextMember
+  const id = name === ADMIN_CONTEXT ? member : state.nextMember
   const changed = withMember(group, { node, role, id, atMs })
   if (changed === group) return state
   return {

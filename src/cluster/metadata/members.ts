@@ -1,7 +1,13 @@
 import type { GroupRole, Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
 import { ADMIN_CONTEXT } from './names.js'
-import { type GroupRecord, type MetadataState, type NodeAndRole, storesEvents } from './records.js'
+import {
+  type GroupRecord,
+  type MetadataState,
+  type NodeAndRole,
+  type NodeRecord,
+  storesEvents
+} from './records.js'
 
 /** The roles that a node can have in a replication group. */
 export const NODE_ROLES = [
@@ -41,10 +47,10 @@ export function checkRoles(state: MetadataState, group: string, roles: readonly 
     )
 }
 
-/** Throws AXONIQ-1301 if the node is not in the cluster or is being removed. */
-export function checkNode(state: MetadataState, name: string): void {
+/** Returns a node by name. Throws AXONIQ-1301 if it is not in the cluster or is being removed. */
+export function checkNode(state: MetadataState, name: string): NodeRecord {
   const record = state.nodes.find(node => node.name === name)
-  if (record !== undefined && record.leaving === undefined) return
+  if (record !== undefined && record.leaving === undefined) return record
   const names = state.nodes.filter(({ leaving }) => leaving === undefined).map(node => node.name)
   throw new ServerError(
     'AXONIQ-1301',

@@ -84,20 +84,12 @@ export function updateNodeRecord(
   { name, node }: ChangeOfKind<'describeNode'>
 ): MetadataState {
   checkDescription(node)
-  const existing = state.nodes.find(other => other.name === name)
-  if (existing === undefined) checkNode(state, name)
-  if (existing === undefined || isSame(existing, node)) return state
+  const existing = state.nodes.find(other => other.name === name) ?? checkNode(state, name)
+  if (isSame(existing, node)) return state
   if ((existing.name !== node.name || !isSameAddress(existing, node)) && state.nodes.length > 1)
     throw conflictError(existing, node)
-  const groups = state.groups.map(group => {
-    const member = group.members.find(other => other.node === name)
-    if (member === undefined || node.name === name) return group
-    const members = replaceItem(group.members, member, { ...member, node: node.name })
-    return withNewRevision(group, members, group.changedAtMs)
-  })
   const { member, leaving } = existing
-  const described = { ...node, member, ...(leaving && { leaving }) }
-  return { ...state, groups, nodes: sortedByName(replaceItem(state.nodes, existing, described)) }
+  return withNode(state, existing, { ...node, member, ...(leaving && { leaving }) })
 }
 
 /**
@@ -114,6 +106,12 @@ export function moveNode(
   checkDescription(moved)
   const duplicate = state.nodes.find(node => node !== existing && node.name === name)
   if (duplicate !== undefined) throw conflictError(duplicate, moved)
+  return withNode(state, existing, moved)
+}
+
+/** Replaces a node's record, and renames its members if its name has changed. */
+function withNode(state: MetadataState, existing: NodeRecord, changed: NodeRecord): MetadataState {
+  const { name } = changed
   const groups = state.groups.map(group => {
     const isAffected =
       group.name === ADMIN_CONTEXT || group.members.some(({ node }) => node === existing.name)
@@ -123,7 +121,7 @@ export function moveNode(
     )
     return withNewRevision(group, members, group.changedAtMs)
   })
-  return { ...state, groups, nodes: sortedByName(replaceItem(state.nodes, existing, moved)) }
+  return { ...state, groups, nodes: sortedByName(replaceItem(state.nodes, existing, changed)) }
 }
 
 /** Removes a node from all groups at once. `pruneRemovedNodes` deletes its record once the removal has taken effect everywhere. */
@@ -131,9 +129,8 @@ export function unregisterNode(
   state: MetadataState,
   { name, atMs }: ChangeOfKind<'unregisterNode'>
 ): MetadataState {
-  checkNode(state, name)
+  const existing = checkNode(state, name)
   for (const group of state.groups) checkNotLastPrimary(group, name)
-  const existing = state.nodes.find(node => node.name === name)!
   const groups = state.groups.map(group => withoutMember(group, name, atMs))
   const revisionOf = (groupName: string) => groups.find(group => group.name === groupName)?.revision ?? 0
   const wasMember = (groupName: string) =>

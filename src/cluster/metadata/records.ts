@@ -1,6 +1,7 @@
 import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
 import type { PeerAddress } from '../../peers/index.js'
+import type { NodeInfo } from './node-info.js'
 
 /** The member id of the node that bootstrapped the cluster. It applies in `_admin`, and in every group that predates node records. */
 export const BOOTSTRAP_MEMBER_ID = 1
@@ -182,4 +183,18 @@ export function peerAddress({ internalHost, internalPort }: NodeAddress): PeerAd
 /** Returns the `peerAddress` of each node, by name. */
 export function peerAddresses(nodes: readonly NodeAddress[]): Record<string, PeerAddress> {
   return Object.fromEntries(nodes.map(node => [node.name, peerAddress(node)]))
+}
+
+export function toNodeInfo(node: NodeDescription, connected: boolean): NodeInfo {
+  const { name, host, grpcPort, httpPort, internalHost, internalPort, tags } = node
+  return {
+    name,
+    hostName: host,
+    grpcPort,
+    httpPort,
+    internalHostName: internalHost,
+    grpcInternalPort: internalPort,
+    connected,
+    tags
+  }
 }

@@ -4,10 +4,6 @@ import type { ContextRecord } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface LeadershipTransferOptions extends ComponentOptions {
-  readonly reports: NodeReports
-}
-
 const RETRY_MS = 50
 
 /**
@@ -18,7 +14,7 @@ const RETRY_MS = 50
 export async function transferLeadership(
   { name, group }: ContextRecord,
   to: string | undefined,
-  options: LeadershipTransferOptions
+  options: ComponentOptions & { readonly reports: NodeReports }
 ): Promise<string> {
   const { node, consensus, reports, rpc, connected, clock, waitForLeaderMs } = options
   const deadlineMs = clock.monotonicMs() + waitForLeaderMs

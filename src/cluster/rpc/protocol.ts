@@ -1,6 +1,7 @@
 import type { Fork, GroupRole } from '../../consensus/index.js'
+import type { RecoverableEvents } from '../../eventstore/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
-import type { TransactionStamp } from '../../storage/index.js'
+import type { TokenRange, TransactionStamp } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
 import type { ContextRecovery, NodeDescription } from '../metadata/records.js'
 
@@ -109,7 +110,7 @@ export interface AttestRequest {
   /** The caller's transaction that ends at `to`. If given, the responding node compares it with its own transaction at that token. */
   readonly last: TransactionStamp | undefined
   /** The half-open token ranges for which the caller has only placeholders. */
-  readonly placeholders?: readonly (readonly [from: number, to: number])[]
+  readonly placeholders?: readonly TokenRange[]
 }
 
 export type AttestResponse =
@@ -260,7 +261,7 @@ export interface IntegrityReport {
 export interface CorruptionReport {
   readonly group: number
   /** The half-open token ranges of the corrupt events, in ascending order. */
-  readonly ranges: readonly (readonly [from: number, to: number])[]
+  readonly ranges: readonly TokenRange[]
   /** Whether the replica is closed until it is repaired. */
   readonly isClosed: boolean
   /** Why the last repair attempt failed. */
@@ -268,9 +269,7 @@ export interface CorruptionReport {
   /** Whether all affected files are missing. */
   readonly isMissing?: boolean
   /** The repair directories that an operator has supplied on the node, and the ranges of corrupt events that are intact in them. */
-  readonly supply?:
-    | { readonly folders: readonly string[]; readonly ranges: CorruptionReport['ranges'] }
-    | undefined
+  readonly supply?: RecoverableEvents | undefined
 }
 
 export interface ReportResponse {

@@ -1,8 +1,6 @@
 import type { Member } from '../../consensus/index.js'
+import type { TokenRange } from '../../storage/index.js'
 import { storesEvents } from '../metadata/records.js'
-
-/** A half-open token range: `from` is inclusive and `to` is exclusive. */
-type TokenRange = readonly [from: number, to: number]
 
 /** The events that a member holds on its own disk. */
 export interface ReplicaInventory {

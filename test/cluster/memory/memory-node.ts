@@ -136,12 +136,7 @@ export class MemoryNode implements PeerLink {
       exit: (_reason, error) => onFatal(error),
       continueAlone
     })
-    this.administration = new ClusterAdministration({
-      cluster: this.cluster,
-      describe: () => this.describe(),
-      randomId: () => nodes.randomId(),
-      clock
-    })
+    this.administration = new ClusterAdministration({ cluster: this.cluster })
   }
 
   describe(): NodeDescription {

@@ -73,7 +73,7 @@ t.test(
     await until('b is unregistered', () => tiered.nodes.node('a').cluster.admin.metadata.nodes.length === 1)
     await until(
       'b has left _admin',
-      () => tiered.nodes.node('a').cluster.membersOf(ADMIN_GROUP)?.length === 1
+      () => tiered.nodes.node('a').consensus.membershipOf(ADMIN_GROUP)?.members.length === 1
     )
     const b = await tiered.nodes.start('b', disk)
     await until('b keeps its files as requested', async () =>

@@ -1,7 +1,8 @@
 import t, { type Test } from 'tap'
 import type { BackupRequest } from '../../../plugins/backup/backup-status.js'
-import { readFile, writeFile } from '../../../plugins/backup/files.js'
+import { writeFile } from '../../../plugins/backup/files.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
+import { readFile } from '../../../src/storage/index.js'
 import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -83,10 +84,10 @@ t.test('retains expired events in as few backups as possible, unless pruneExpire
   await create('3', {})
   await tiered.deleteFullSegments()
   await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
-  t.match((await create('4')).kept, [{ reasons: ['no other backup has events 0 to 29 of orders'] }])
+  t.match((await create('4')).kept, [{ reasons: ['no other backup has events 0-29 of orders'] }])
   t.same(await volume.directories, ['3', '4'])
   const { warnings } = await create('5', { keep: 1, pruneExpired: true })
-  t.match(warnings.at(-1), /Events 0 to 29 of orders are no longer in any backup/)
+  t.match(warnings.at(-1), /Events 0-29 of orders are no longer in any backup/)
   t.same(await volume.directories, ['5'])
 })
 
@@ -108,7 +109,7 @@ for (const isCorrupt of [false, true])
         ])
       const { warnings } = await create('5', { keep: 1, pruneExpired: true })
       t.same(await volume.directories, ['3', '5'])
-      t.match(warnings.at(-1), `Events ${isCorrupt ? 0 : 15} to 29 of orders are no longer in any backup`)
+      t.match(warnings.at(-1), `Events ${isCorrupt ? 0 : 15}-29 of orders are no longer in any backup`)
     }
   )
 
@@ -119,7 +120,7 @@ t.test('retains the only intact backup of a context next to a corrupt one with m
   t.match((await create('3', { keep: 2 })).kept, [
     {
       folder: '/backups/1',
-      reasons: [/events 0 to 11 of orders \(it is corrupt in \/backups\/2\)/, /current/]
+      reasons: [/events 0-11 of orders \(it is corrupt in \/backups\/2\)/, /current/]
     }
   ])
   t.same(await volume.directories, ['1', '2', '3'])

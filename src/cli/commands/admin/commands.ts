@@ -32,9 +32,36 @@ import { deleteUser, registerUser, users } from './users.js'
 
 /** The admin commands by heading, in the order in which the help and the documentation list them. */
 const GROUPS: Record<string, readonly AdminCommand[]> = {
-  Cluster: [initCluster, registerNode, unregisterNode, cluster, status, scrub, repair, quorumRecovery, recoveries, ...quarantineCommands, updateLicense],
-  Context: [registerContext, contexts, updateContext, convertContext, deleteContext, addNodeToContext, deleteNodeFromContext],
-  'Replication group': [registerReplicationGroup, replicationGroups, deleteReplicationGroup, addNodeToReplicationGroup, deleteNodeFromReplicationGroup, transferLeadership],
+  Cluster: [
+    initCluster,
+    registerNode,
+    unregisterNode,
+    cluster,
+    status,
+    scrub,
+    repair,
+    quorumRecovery,
+    recoveries,
+    ...quarantineCommands,
+    updateLicense
+  ],
+  Context: [
+    registerContext,
+    contexts,
+    updateContext,
+    convertContext,
+    deleteContext,
+    addNodeToContext,
+    deleteNodeFromContext
+  ],
+  'Replication group': [
+    registerReplicationGroup,
+    replicationGroups,
+    deleteReplicationGroup,
+    addNodeToReplicationGroup,
+    deleteNodeFromReplicationGroup,
+    transferLeadership
+  ],
   Events: [events],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: [registerUser, users, deleteUser],

@@ -142,13 +142,7 @@ export class Server {
       markers: new MarkerFiles(this.#control, STATE_DIRECTORY),
       exit: (_reason, error) => onFatal(error)
     })
-    this.administration = new ClusterAdministration({
-      cluster: this.cluster,
-      describe,
-      randomId,
-      clock,
-      wait: this.#wait
-    })
+    this.administration = new ClusterAdministration({ cluster: this.cluster, wait: this.#wait })
     this.access = new ClusterAccess(this.cluster, new Passwords())
     this.backups = new Backups({
       node: name,
