@@ -44,6 +44,8 @@ t.test('applications are listed by name, get new tokens, and can be deleted', as
   t.match((await run('applications')).stdout, /^Name +Description +Roles +\naudit +\*\{READ\} +\nshop /)
   const { body: token } = await app.inject({ method: 'PATCH', url: '/v1/applications/shop' })
   t.ok(token.startsWith((await app.inject('/v1/applications/shop')).json().tokenPrefix))
+  for (const kind of ['user', 'application'])
+    t.ok((await app.inject(`/v1/roles/${kind}`)).json().includes('READ'), `${kind}s can be granted READ`)
   t.equal((await run('delete-application', '-a', 'shop')).exitCode, 0)
   t.match((await app.inject('/v1/applications/shop')).body, /shop does not exist/)
 })

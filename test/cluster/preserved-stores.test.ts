@@ -3,6 +3,7 @@ import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { InitialStoreSelector } from '../../src/cluster/replicas/preserved/initial-store-selector.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
+import { ServerError } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
 import { Gate } from './memory/gate.js'
@@ -387,6 +388,22 @@ t.test(
     })
     await t.rejects(storeSelector.fieldsFor('seats', false), /belongs to a DCB context/)
     t.equal((await storeSelector.fieldsFor('seats', true)).firstStore?.contextId, 1)
+  }
+)
+
+t.test(
+  "a peer's corrupt store blocks the creation of a context, but an unreachable peer does not",
+  async t => {
+    const select = (code: 'AXONIQ-1500' | 'AXONIQ-9000') =>
+      new InitialStoreSelector({
+        node: 'a',
+        metadata: () => new ClusterMetadata(),
+        connected: () => ['b'],
+        clock: virtualTime,
+        query: async node => (node === 'a' ? {} : Promise.reject(new ServerError(code, 'failed')))
+      }).fieldsFor('orders', false)
+    t.strictSame(await select('AXONIQ-1500'), {})
+    await t.rejects(select('AXONIQ-9000'), { code: 'AXONIQ-9000', message: 'b: failed' })
   }
 )
 

@@ -19,6 +19,7 @@ t.test('each mistake in recovery.json gets a specific error', async t => {
     ['{}', /must be an array/],
     ['[{"name":"a"},null]', /entry 2 has no name/],
     ['[{"name":"a","hostname":"x"}]', /has the unknown key hostname/],
+    ['[{"name":" "}]', /must have a non-empty string for name/],
     ['[{"name":"a","httpPort":70000}]', /must have a number .* for httpPort/],
     ['[{"name":"x","oldName":"y"}]', /node y does not exist in this cluster, whose nodes are a, b/],
     ['[{"name":"b","oldName":"a"}]', /a cannot be renamed to b/],

@@ -1,7 +1,8 @@
 import t from 'tap'
+import { Attester } from '../../../src/cluster/replicas/quarantine/attester.js'
 import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/core/removal/quarantine.js'
 import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
-import { type FileSystem, StorageFullError } from '../../../src/storage/index.js'
+import { type FileSystem, findStamp, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
@@ -101,12 +102,63 @@ t.test('deleting the context erases an entry that a failed removal left incomple
   await until('b has no files left', () => fs.paths.every(path => !path.startsWith('/events/')))
 })
 
+t.test('an entry from before a quorum-loss recovery is attested under the new cluster id', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
+  const { nodes, admin, group } = tiered
+  nodes.crash('c')
+  await admin.removeMember(CONTEXT, 'b')
+  await untilRetained(tiered, 'b', /too few members.*c: /)
+  // Otherwise a and b could attest the entry before the recovery.
+  nodes.node('b').cluster.quarantine.stop()
+  await admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' })
+  await tiered.untilEvent(24, 'b')
+  await checkpointed(nodes.node('b'), 0, group)
+  t.equal((await listOn(tiered, 'b')).length, 1)
+  const lostCluster = admin.cluster
+  nodes.crash('a')
+  await nodes.start('b', nodes.crash('b'), lostCluster)
+  await until('the survivor has attested the entry', async () => (await listOn(tiered, 'b')).length === 0)
+  t.strictSame(await eventually(() => tiered.read('b')), range(0, 25))
+})
+
+t.test('a corrupt entry cannot be restored, and stays in quarantine', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  const { disk, cluster } = tiered.nodes.node('b')
+  corrupt(tiered.nodes.node('a').disk)
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  const { id } = await untilRetained(tiered, 'b', /too few members/)
+  const files = eventFiles(disk)
+  disk.fs.flipBit(files[0]!, 3000, 0)
+  await t.rejects(cluster.quarantine.restore(id, 'again'), {
+    code: 'AXONIQ-9000',
+    message: /remains in quarantine/
+  })
+  t.strictSame(eventFiles(disk), files)
+})
+
+t.test('a member does not attest events from a different history', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY' })
+  const { options, admin } = tiered.nodes.node('a').cluster
+  const attester = new Attester({ ...options, metadata: () => admin.metadata } as never)
+  const request = { cluster: tiered.admin.cluster!, contextId: tiered.group, member: 99, from: 0, to: 20 }
+  const last = await findStamp(19, visit => tiered.store('a').state.segments.scan(10, visit))
+  t.match(await attester.attest({ ...request, last }), { attestation: { node: 'a' } })
+  t.strictSame(await attester.attest({ ...request, last: { ...last!, logTerm: 99 } }), {
+    refusal: 'it has a different event at token 19'
+  })
+})
+
 t.test('an operator can purge an entry that no member attests', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   corrupt(tiered.nodes.node('a').disk)
   await tiered.admin.removeMember(CONTEXT, 'b')
   const { id } = await untilRetained(tiered, 'b', /too few members/)
-  await tiered.nodes.node('b').cluster.quarantine.purge(id)
+  const { quarantine } = tiered.nodes.node('b').cluster
+  const { fs } = tiered.nodes.node('b').disk
+  const sizes = eventFiles(tiered.nodes.node('b').disk).map(path => fs.contentOf(path).length)
+  t.same(quarantine.totals, { entries: 1, bytes: sizes.reduce((sum, bytes) => sum + bytes) })
+  const outcomes = await Promise.allSettled([quarantine.purge(id), quarantine.restore(id, 'again')])
+  t.match(outcomes, [{ status: 'fulfilled' }, { status: 'rejected' }], 'an entry takes one command at a time')
   t.strictSame(eventFiles(tiered.nodes.node('b').disk), [])
 })
 

@@ -34,6 +34,27 @@ t.test('removes backups whose content is in later ones, even after a transformat
   t.same(await volume.directories, ['4'])
 })
 
+t.test('a backup is complete even if pruning fails, and the older ones remain', async t => {
+  const { volume, create } = await withBackups(t)
+  const mount = volume.mountedOn.bind(volume)
+  volume.mountedOn = disk => {
+    const fs = mount(disk)
+    const isWritten = () => volume.fs.paths.includes('/backups/3/manifest')
+    const list = (path: string) =>
+      path === '/backups' && isWritten() ? Promise.reject(new Error('EIO')) : fs.list(path)
+    return { ...fs, list }
+  }
+  t.match(await create('3'), { current: true, warnings: ['Failed to remove older backups: EIO'] })
+  t.same(await volume.directories, ['1', '2', '3'])
+})
+
+t.test('a backup leaves the incomplete backup of another node untouched', async t => {
+  const { volume, create } = await withBackups(t)
+  await writeFile(volume.fs, '/backups/3/incomplete', [Buffer.from('other/1')])
+  await t.rejects(create('3'), /Another node has started a backup/)
+  t.same(await volume.fs.list('/backups/3'), ['incomplete'])
+})
+
 t.test('retains the last backup of a deleted context, and reports it on every run', async t => {
   const { tiered, volume, create } = await withBackups(t)
   await tiered.admin.deleteContext(CONTEXT)

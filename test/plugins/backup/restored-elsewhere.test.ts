@@ -1,5 +1,7 @@
 import t, { type Test } from 'tap'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
+import { RestoredFiles } from '../../../plugins/backup/restored-files.js'
+import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { BackupVolume } from './memory-backups.js'
@@ -15,7 +17,7 @@ async function withBackup(t: Test) {
     restoreIntoCluster(
       await volume.restoreOptions('monday', tiered.nodes.node(node).disk, { [CONTEXT]: name })
     )
-  return { tiered, restore, admin: tiered.nodes.node('a').administration }
+  return { tiered, volume, restore, admin: tiered.nodes.node('a').administration }
 }
 
 t.test('a new context starts from the store that was restored on another node', async t => {
@@ -40,4 +42,26 @@ t.test('rejects the creation of a context that has several stores to start from'
     admin.createContext({ context: CONTEXT, roles: primaries('a', 'b', 'c') }),
     /its preserved store, and a restored store on c/
   )
+})
+
+t.test('a restore needs the event storage, enough free space, and files that stay unchanged', async t => {
+  const { tiered, volume } = await withBackup(t)
+  await t.rejects(
+    restoreIntoCluster(await volume.restoreOptions('monday', new MemoryDisk())),
+    /^\/events does not exist/
+  )
+  const { disk } = tiered.nodes.node('c')
+  const options = await volume.restoreOptions('monday', disk, { [CONTEXT]: 'old' })
+  const target = { ...options.target, freeBytesMin: await disk.fs.freeBytes() }
+  await t.rejects(restoreIntoCluster({ ...options, target }), /Not enough disk space/)
+  t.same(
+    disk.fs.paths.filter(path => path.startsWith('/events/old')),
+    []
+  )
+
+  const files = new RestoredFiles(options)
+  await files.verify()
+  const saved = files.contexts[0]!
+  volume.fs.flipBit(`/backups/monday/${saved.segments[0]!.path}`, 3000, 0)
+  await t.rejects(files.copyEvents(saved, '/restored'), /has changed since it was verified/)
 })
