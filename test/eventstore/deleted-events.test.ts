@@ -296,3 +296,20 @@ t.test(
     t.equal((await streamOf(store)).length, 1)
   }
 )
+
+t.test('a deletion triggers a checkpoint once the unwritten keys exceed 16 MiB', async t => {
+  const member = await open({ ...dcbDisk(), dcb: false })
+  const { store, clock, eventStore } = member
+  const checkpointsAfterDeletion = async (before: number) => {
+    await deleteBefore(store, before)
+    clock.advance(0)
+    await eventStore.checkpointer.runExclusive(() => {})
+    return eventStore.checkpointer.stats.checkpoints
+  }
+  await store.feature(aggregateFeature).append([event('a', 0), event('a', 1)])
+  t.equal(await checkpointsAfterDeletion(1), 0)
+  for (const sequence of [0, 1])
+    await store.feature(snapshotFeature).append(event('a', sequence, 1000, 'x'.repeat(8 * 1024 * 1024)))
+  t.equal(await checkpointsAfterDeletion(2), 1)
+  t.equal(store.state.overlay.bytes, 0)
+})

@@ -15,6 +15,9 @@ class Fixture {
   ended: unknown[] = []
   accepts = true
   isAsync = false
+  /** Total number of events that the transport has capacity for. */
+  capacity = Number.POSITIVE_INFINITY
+  beforeRead: (() => void) | undefined
 
   append(type = 'wanted', count = 1): void {
     for (let i = 0; i < count; i++) this.events.push(event(type))
@@ -33,6 +36,7 @@ class Fixture {
         this.sent.push(decodeMessage(EventWithToken, message).token)
         return this.accepts
       },
+      hasCapacityFor: () => this.sent.length < this.capacity,
       end: (error?: unknown) => void this.ended.push(error)
     }
     return new EventTracker(
@@ -48,6 +52,7 @@ class Fixture {
     let next = from
     return {
       next: (countMax: number): EventRun | Promise<EventRun> => {
+        this.beforeRead?.()
         const run = { firstToken: next, events: this.events.slice(next, next + countMax) }
         next += run.events.length
         return this.isAsync ? Promise.resolve(run) : run
@@ -244,3 +249,37 @@ t.test('streams share one copy of a large event, which is freed once none of the
   t.ok(messages[0] === messages[1])
   t.ok((await send(8)) !== messages[2])
 })
+
+t.test('a stream whose transport has no capacity for an event resumes with that event', async t => {
+  const fixture = new Fixture()
+  fixture.append('wanted', 10)
+  fixture.capacity = 4
+  const tracker = fixture.track(0)
+  tracker.start(10)
+  await settle()
+  t.same([fixture.sent, tracker.nextToken], [tokens(0, 4), 4])
+  fixture.capacity = 10
+  tracker.resume()
+  await settle()
+  t.same(fixture.sent, tokens(0, 10), 'the wait used no permit')
+})
+
+for (const when of ['queued', 'reading'])
+  t.test(`a stream that is held while a batch is ${when} continues at the same token`, async t => {
+    const fixture = new Fixture()
+    fixture.append('wanted', 3)
+    const tracker = fixture.track(0)
+    tracker.start(10)
+    if (when === 'queued') tracker.hold()
+    else
+      fixture.beforeRead = () => {
+        fixture.beforeRead = undefined
+        tracker.hold()
+        throw new Error('the old state has been closed')
+      }
+    await settle()
+    t.same(fixture.sent, [])
+    tracker.release()
+    await settle()
+    t.same([fixture.sent, fixture.ended], [tokens(0, 3), []])
+  })

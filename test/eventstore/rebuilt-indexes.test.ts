@@ -2,9 +2,15 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { NO_SOURCES } from '../../src/eventstore/core/integrity/repairable-files.js'
+import { KeyKind } from '../../src/eventstore/core/state/keys.js'
+import { purgeRange } from '../../src/eventstore/core/state/purge.js'
 import { aggregateFeature } from '../../src/eventstore/index.js'
 import { type KeyValueBatch, MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
+import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
+import { GROUP, Member, runWorkload } from './transfer-fixture.js'
+import { assertSameContent, pair } from './transfer-pair.js'
 
 const AGGREGATES = 400
 const BATCH_BYTES_MAX = 16 * 1024
@@ -60,3 +66,29 @@ t.test('rebuilds the indexes of a lost state, regardless of the number of events
   }
   t.same(failures, [])
 })
+
+t.test(
+  'a corrupt segment whose index must be rebuilt keeps the context closed until it is repaired',
+  async t => {
+    const { history, leader, options } = await pair()
+    await runWorkload(leader, 60)
+    await (await Member.open({ ...options, known: history.lastIndex })).close()
+    await options.store.open()
+    await purgeRange(options.store, {
+      gte: Buffer.of(KeyKind.extentMarker),
+      lt: Buffer.of(KeyKind.extentMarker + 1)
+    })
+    const fs = options.fs as FaultyFileSystem
+    fs.zero(fs.paths[0]!, 2000, 100)
+
+    const member = await Member.open(options)
+    const { integrity, corruptContexts } = member.eventStore
+    t.match(corruptContexts.get('default'), /is corrupt/)
+    t.match(integrity.corrupt, [{ isClosed: true, segments: [{ segment: 0 }] }])
+    const context = { name: 'default', group: GROUP }
+    await t.rejects(integrity.acceptLoss(context), /The index of event segment 0 of default is also lost/)
+    integrity.peers = () => ({ ...NO_SOURCES, records: [leader.store.state.segments.integrity.source] })
+    await integrity.repairNow(context)
+    await assertSameContent(t, leader, member, 'after the repair')
+  }
+)

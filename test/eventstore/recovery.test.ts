@@ -324,3 +324,42 @@ t.test('a converted context still knows where its classic events end after losin
   await t.rejects(append(again, 5, 6), /expected 8/)
   await again.eventStore.close()
 })
+
+t.test('a member with peers does not restore its lost journal from the event files', async t => {
+  const options = await killed(t)
+  lose(journalOf(options))
+  const node = StoreFixture.unopened(options)
+  const { checkpointer } = node.eventStore
+  const groups = await node.eventStore.open()
+  const [group, { position, payload }] = [...groups].at(-1)!
+  const own = position.membership!
+  const membership = { ...own, conf: { ...own.conf, voters: [own.self, own.self + 1] } }
+  await checkpointer.put(group, { position: { ...position, membership }, payload })
+  await node.eventStore.openLog()
+  const before = contentOf(eventsOf(options))
+  await node.eventStore.openContext({ name: 'default', contextId: group, group, directory: 'default' })
+  const reason = node.eventStore.corruptContexts.get('default')
+  t.match(reason, /votes and acknowledgements to other members may also have been lost. Nothing was changed/)
+  t.match(reason, /it keeps its events and rejoins as a new member/)
+  t.same(contentOf(eventsOf(options)), before)
+  await node.eventStore.close()
+})
+
+t.test('an outdated journal recovers the schedules that it has moved or cancelled', async t => {
+  const options = newNode(t)
+  const node = await StoreFixture.open(options)
+  const schedules = node.store.feature(scheduleFeature)
+  const later = event('', 0, 5, 'later')
+  const [cancelled, replaced] = [await schedules.schedule(0, later), await schedules.schedule(0, later)]
+  await node.eventStore.checkpointer.run()
+  await schedules.cancel(cancelled)
+  const token = await schedules.schedule(1, later, replaced)
+  const copy = join(options.directory, 'copy')
+  cpSync(journalOf(options), copy, { recursive: true })
+  await schedules.fire(token)
+  await kill(node)
+  replaceDirectory(journalOf(options), copy)
+  const again = await StoreFixture.open(options)
+  t.same([(await again.readStream()).length, again.store.feature(scheduleFeature).count], [1, 0])
+  await again.eventStore.close()
+})

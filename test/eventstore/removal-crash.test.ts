@@ -1,5 +1,6 @@
 import t from 'tap'
 import { aggregateFeature } from '../../src/eventstore/index.js'
+import { StorageFullError } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'
 
@@ -49,4 +50,56 @@ t.test('a power cut does not bring back the files of a removed context', async t
     fs.crash()
     t.same(await fs.attach().list('/data/events/default'), [], `seed ${seed}`)
   }
+})
+
+/** Opens a node with events in its files and its journal. While `disk.isFull` is set, neither the files nor the state store can grow. */
+async function openFillableNode() {
+  const fs = new FaultyFileSystem({ seed: 1 })
+  const store = new CrashingKeyValueStore()
+  const disk = { isFull: false }
+  const full = new StorageFullError('no space left on device')
+  fs.injectFault((operation, path) =>
+    disk.isFull && operation === 'write' && path.startsWith('/data/events') ? full : undefined
+  )
+  const createBatch = store.batch.bind(store)
+  store.batch = () => {
+    const batch = createBatch()
+    const put = batch.put.bind(batch)
+    batch.put = (key, value) => {
+      put(key, value)
+      if (disk.isFull) batch.write = () => Promise.reject(full)
+    }
+    return batch
+  }
+  const node = await StoreFixture.open({ store, directory: '/data', event: { segmentBytesMax: 1000 }, fs })
+  for (let i = 0; i < EVENTS; i++) {
+    await node.store.feature(aggregateFeature).append([event('a', i)])
+    if (i === EVENTS / 2) await node.eventStore.checkpointer.run()
+  }
+  await node.store.state.segments.flush()
+  const { name, cluster, contextId, group } = node.store.options
+  const eventFiles = () => fs.paths.filter(path => path.endsWith('.events'))
+  return { node, disk, eventFiles, definition: { name, cluster, contextId, group, directory: name } }
+}
+
+t.test('a context can be erased while the disk is full', async t => {
+  const { node, disk, eventFiles, definition } = await openFillableNode()
+  disk.isFull = true
+  await node.eventStore.removal.eraseContext(definition)
+  t.same(eventFiles(), [])
+  t.equal(node.eventStore.erasure.pendingCount, 1)
+})
+
+t.test('a full disk postpones the quarantine of a superseded replica, but not of a removed one', async t => {
+  const { node, disk, eventFiles, definition } = await openFillableNode()
+  const { removal, quarantine } = node.eventStore
+  disk.isFull = true
+  await t.rejects(removal.quarantineContext(definition, { reason: 'superseded' }), StorageFullError)
+  t.same(await quarantine.list(), [])
+
+  await removal.quarantineContext(definition, { reason: 'removed' })
+  const [entry] = await quarantine.list()
+  t.match(entry, { reason: 'removed', context: 'default', isComplete: true })
+  t.not(eventFiles().length, 0)
+  t.same(await quarantine.eventFiles(entry!.directory), eventFiles())
 })

@@ -305,3 +305,15 @@ t.test('discards the staged files of an interrupted transfer after ten minutes',
   t.same(await staged(), [])
   await leader.close()
 })
+
+t.test('a transfer fails if a segment file is truncated or deleted while it is being sent', async t => {
+  for (const content of [Buffer.alloc(10), undefined]) {
+    const { leader, options } = await pair()
+    await runWorkload(leader, 60)
+    const fs = leader.options.fs as FaultyFileSystem
+    const { integrity } = leader.store.state.segments
+    const check = integrity.check.bind(integrity)
+    integrity.check = (...args) => check(...args).finally(() => fs.put(fs.paths[0]!, content))
+    await t.rejects(transferState(leader, await Member.open(options)), /was deleted while it was being sent/)
+  }
+})

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { failingTransformations } from '../../../src/cluster/components.js'
+import { NO_SOURCES } from '../../../src/eventstore/core/integrity/repairable-files.js'
 import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
 import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
@@ -236,4 +237,31 @@ t.test('a corrupt shift table fails reads and transfers', async t => {
     message: /its shift table does not match/
   })
   await t.rejects(transferState(leader, await open()), /is corrupt, and cannot be sent to a peer/)
+})
+
+t.test('a segment that is too corrupt to rewrite is replaced with the new version from a peer', async t => {
+  const { leader, open, follow } = await group(COUNT, { tailBytesMax: 0 })
+  const member = await open()
+  await follow(member)
+  await member.checkpoint()
+  diskOf(member).zero(diskOf(member).paths[0]!, 2000, 3000)
+  const rewritten = leader.store.state.segments
+  let isOffered = false
+  member.eventStore.integrity.peers = () => ({
+    ...NO_SOURCES,
+    records: isOffered ? [rewritten.integrity.source] : [],
+    // An ordinary repair passes no minimum version, so only the transformation learns of the new file.
+    summaries: async (segment, _nextToken, versionMin) =>
+      rewritten.summaries().filter(one => isOffered && versionMin !== undefined && one.segment === segment)
+  })
+  await transform(leader.store, ERASING)
+  await follow(member)
+  await inTime(member, () => failingTransformations({ stores: () => [member.store] }).length > 0)
+  t.match(member.store.feature(transformationFeature).progress.obstacle, /corrupt/)
+
+  isOffered = true
+  await inTime(member, () => isFinished(member.store))
+  t.equal(member.store.corruption, undefined)
+  await assertSameContent(t, leader, member, 'after the fetch')
+  t.same(filesWithSecret(diskOf(member)), [])
 })
