@@ -13,17 +13,11 @@ import {
   ReadHighestSequenceNrResponse,
   TrackingToken
 } from '../../src/wire/generated/event.js'
-import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
-import {
-  decodeMessage,
-  encodeMessage,
-  type Operation,
-  scanEvent,
-  scanReadFromLeader
-} from '../../src/wire/index.js'
+import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
+import { decodeMessage, encodeMessage, scanEvent, scanReadFromLeader } from '../../src/wire/index.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
-import { FlowControlledStream } from './flow-controlled-stream.js'
 import { ListEventsCall } from './list-events.js'
+import { leaderMethod, replicaMethod, streamedMethod } from './methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
 
@@ -45,35 +39,19 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       open: call =>
         new TransactionCall(call, new AggregateTransaction(store(call), call, options), options.budget)
     },
-    unaryMethod(
-      `${SERVICE}/AppendSnapshot`,
-      async (request, call) => {
-        const snapshot = options.interception?.snapshot?.(request, call) ?? request
-        checkDeliverableSize(snapshot, options.messageBytesMax)
-        const { stats } = store(call)
-        await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
-        return SUCCESS_CONFIRMATION
-      },
-      { place: 'leader', operation: 'APPEND_SNAPSHOT' }
+    leaderMethod(`${SERVICE}/AppendSnapshot`, 'APPEND_SNAPSHOT', async (request, call) => {
+      const snapshot = options.interception?.snapshot?.(request, call) ?? request
+      checkDeliverableSize(snapshot, options.messageBytesMax)
+      const { stats } = store(call)
+      await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
+      return SUCCESS_CONFIRMATION
+    }),
+    streamedMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
+      aggregateEvents(store(call), request, call)
     ),
-    {
-      path: `${SERVICE}/ListAggregateEvents`,
-      operation: 'LIST_EVENTS',
-      kind: 'serverStream',
-      place: 'store',
-      open: call =>
-        new FlowControlledStream(call, options, request => aggregateEvents(store(call), request, call))
-    },
-    {
-      path: `${SERVICE}/ListAggregateSnapshots`,
-      operation: 'LIST_SNAPSHOTS',
-      kind: 'serverStream',
-      place: 'store',
-      open: call =>
-        new FlowControlledStream(call, options, request =>
-          store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
-        )
-    },
+    streamedMethod(`${SERVICE}/ListAggregateSnapshots`, 'LIST_SNAPSHOTS', options, (request, call) =>
+      store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
+    ),
     {
       path: `${SERVICE}/ListEvents`,
       operation: 'LIST_EVENTS',
@@ -82,33 +60,24 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       placeOf: first => (scanReadFromLeader(first) ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call), options.readLimits)
     },
-    replicaMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
+    replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
       const startedMs = options.clock.monotonicMs()
       const toSequenceNr = await store(call).feature(aggregateFeature).highestSequence(aggregateId, call)
       store(call).stats.sequenceReads.record(options.clock.monotonicMs() - startedMs)
       return encodeMessage(ReadHighestSequenceNrResponse, { toSequenceNr })
     }),
-    replicaMethod('GetFirstToken', 'GET_FIRST_TOKEN', async (_request, call) =>
+    replicaMethod(`${SERVICE}/GetFirstToken`, 'GET_FIRST_TOKEN', async (_request, call) =>
       trackingToken(store(call).firstToken())
     ),
-    replicaMethod('GetLastToken', 'GET_LAST_TOKEN', async (_request, call) =>
+    replicaMethod(`${SERVICE}/GetLastToken`, 'GET_LAST_TOKEN', async (_request, call) =>
       trackingToken(await store(call).currentLastToken())
     ),
-    replicaMethod('GetTokenAt', 'GET_TOKEN_AT', async (request, call) =>
+    replicaMethod(`${SERVICE}/GetTokenAt`, 'GET_TOKEN_AT', async (request, call) =>
       trackingToken(await store(call).tokenAt(decodeMessage(GetTokenAtRequest, request).instant))
     )
   ]
   return { methods, drain: () => eventStore.endStreams() }
-}
-
-/** Defines a unary method that any node with a replica of the context can serve. */
-function replicaMethod(
-  name: string,
-  operation: Operation,
-  handler: (request: Buffer, call: ServerCall) => Promise<Buffer>
-): GrpcMethod {
-  return unaryMethod(`${SERVICE}/${name}`, handler, { place: 'store', operation })
 }
 
 function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Buffer[]> {

@@ -1,15 +1,15 @@
 import { type EventStore, scheduleFeature } from '../../src/eventstore/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
-import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
+import type { GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   encodeMessage,
   FieldReader,
-  type Operation,
   readEmbeddedMessage,
   ServerError
 } from '../../src/wire/index.js'
+import { leaderMethod } from './methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
@@ -54,24 +54,16 @@ export function schedulerService(
   ]
   return {
     methods: [
-      ...methodsOf('EventScheduler', ({ dueMs, event, replaces }, call) =>
+      ...methodsOf(`${PACKAGE}.EventScheduler`, ({ dueMs, event, replaces }, call) =>
         schedules(call).schedule(dueMs, accepted(event, 'event', call), replaces)
       ),
-      ...methodsOf('dcb.DcbEventScheduler', ({ dueMs, event, replaces }, call) =>
+      ...methodsOf(`${PACKAGE}.dcb.DcbEventScheduler`, ({ dueMs, event, replaces }, call) =>
         event === undefined && replaces !== ''
           ? schedules(call).move(dueMs, replaces)
           : schedules(call).scheduleDcbEvent(dueMs, accepted(event, 'dcbEvent', call), replaces)
       )
     ]
   }
-}
-
-function leaderMethod(
-  name: string,
-  operation: Operation,
-  handler: (request: Buffer, call: ServerCall) => Promise<Buffer>
-): GrpcMethod {
-  return unaryMethod(`${PACKAGE}.${name}`, handler, { place: 'leader', operation })
 }
 
 function readRequest(

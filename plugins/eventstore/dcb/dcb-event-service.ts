@@ -10,21 +10,10 @@ import {
   selectionBytesMax
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
-import {
-  type GrpcMethod,
-  type ServerCall,
-  type StreamCall,
-  type StreamListener,
-  unaryMethod
-} from '../../../src/wire/grpc/index.js'
-import {
-  decodeMessage,
-  encodeInt64Fields,
-  eventWithToken,
-  type Operation,
-  wrapMessage
-} from '../../../src/wire/index.js'
+import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
+import { decodeMessage, encodeInt64Fields, eventWithToken, wrapMessage } from '../../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
+import { leaderMethod, replicaMethod, streamedMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
 import { readSnapshotRequest } from './dcb-snapshot-service.js'
@@ -43,25 +32,15 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
   const reading = { ...options, heldBytes: selectionBytesMax }
-  const sourceMethod = (path: string, respond: typeof source): GrpcMethod => ({
-    path,
-    operation: 'LIST_EVENTS',
-    kind: 'serverStream',
-    place: 'store',
-    open: call =>
-      new FlowControlledStream(call, reading, request =>
-        store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
-      )
-  })
-  const changeMethod = (name: string, change: 'add' | 'remove') =>
-    unaryMethod(
-      `${SERVICE}/${name}`,
-      (request, call) =>
-        dcb(call)
-          .tags[change](request)
-          .then(() => EMPTY),
-      { place: 'leader', operation: 'CHANGE_TAGS' }
+  const sourceMethod = (path: string, respond: typeof source) =>
+    streamedMethod(path, 'LIST_EVENTS', reading, (request, call) =>
+      store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
     )
+  const changeMethod = (name: string, change: 'add' | 'remove') =>
+    leaderMethod(`${SERVICE}/${name}`, 'CHANGE_TAGS', async (request, call) => {
+      await dcb(call).tags[change](request)
+      return EMPTY
+    })
   return [
     {
       path: `${SERVICE}/Append`,
@@ -86,32 +65,23 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       isEndless: true,
       open: call => stream(store(call), call, reading)
     },
-    positionMethod('GetHead', 'GET_LAST_TOKEN', async (_request, call) => dcb(call).reads.head()),
-    positionMethod('GetTail', 'GET_FIRST_TOKEN', async (_request, call) => dcb(call).reads.tail()),
-    positionMethod('GetSequenceAt', 'GET_TOKEN_AT', async (request, call) =>
-      dcb(call).reads.sequenceAt(decodeMessage(GetSequenceAtRequest, request).timestamp)
+    replicaMethod(`${SERVICE}/GetHead`, 'GET_LAST_TOKEN', async (_request, call) =>
+      encodeInt64Fields([await dcb(call).reads.head()])
+    ),
+    replicaMethod(`${SERVICE}/GetTail`, 'GET_FIRST_TOKEN', async (_request, call) =>
+      encodeInt64Fields([dcb(call).reads.tail()])
+    ),
+    replicaMethod(`${SERVICE}/GetSequenceAt`, 'GET_TOKEN_AT', async (request, call) =>
+      encodeInt64Fields([
+        await dcb(call).reads.sequenceAt(decodeMessage(GetSequenceAtRequest, request).timestamp)
+      ])
     ),
     changeMethod('AddTags', 'add'),
     changeMethod('RemoveTags', 'remove'),
-    unaryMethod(
-      `${SERVICE}/GetTags`,
-      async (request, call) =>
-        Buffer.concat((await dcb(call).tags.get(request)).map(tag => wrapMessage(TAG_FIELD, tag))),
-      { place: 'store', operation: 'GET_TAGS' }
+    replicaMethod(`${SERVICE}/GetTags`, 'GET_TAGS', async (request, call) =>
+      Buffer.concat((await dcb(call).tags.get(request)).map(tag => wrapMessage(TAG_FIELD, tag)))
     )
   ]
-}
-
-function positionMethod(
-  name: string,
-  operation: Operation,
-  position: (request: Buffer, call: ServerCall) => Promise<number>
-): GrpcMethod {
-  return unaryMethod(
-    `${SERVICE}/${name}`,
-    async (request, call) => encodeInt64Fields([await position(request, call)]),
-    { place: 'store', operation }
-  )
 }
 
 async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {

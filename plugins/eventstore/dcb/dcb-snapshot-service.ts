@@ -5,9 +5,9 @@ import {
   type KeyedSnapshot,
   keyedSnapshotFeature
 } from '../../../src/eventstore/index.js'
-import { type GrpcMethod, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
+import type { GrpcMethod, ServerCall } from '../../../src/wire/grpc/index.js'
 import { FieldReader, GrpcStatus, ServerError } from '../../../src/wire/index.js'
-import { FlowControlledStream } from '../flow-controlled-stream.js'
+import { leaderMethod, replicaMethod, streamedMethod } from '../methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
@@ -16,44 +16,27 @@ const EMPTY: Buffer = Buffer.alloc(0)
 /** Returns the gRPC methods of the DcbSnapshotStore service. */
 export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
+  const reading = { ...options, heldBytes: (request: Buffer) => request.length }
   return [
-    unaryMethod(
-      `${SERVICE}/Add`,
-      async (request, call) => {
-        const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
-        const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
-        checkDeliverableSize(snapshot, options.messageBytesMax - key.length)
-        const target = store(call)
-        await target.stats.snapshotAppends.measure(() =>
-          target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
-        )
-        return EMPTY
-      },
-      { place: 'leader', operation: 'APPEND_SNAPSHOT' }
+    leaderMethod(`${SERVICE}/Add`, 'APPEND_SNAPSHOT', async (request, call) => {
+      const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
+      const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
+      checkDeliverableSize(snapshot, options.messageBytesMax - key.length)
+      const target = store(call)
+      await target.stats.snapshotAppends.measure(() =>
+        target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
+      )
+      return EMPTY
+    }),
+    leaderMethod(`${SERVICE}/Delete`, 'APPEND_SNAPSHOT', async (request, call) => {
+      const { key, third: to } = readSnapshotRequest(request)
+      await store(call).feature(keyedSnapshotFeature).delete(key, to)
+      return EMPTY
+    }),
+    streamedMethod(`${SERVICE}/List`, 'LIST_SNAPSHOTS', reading, (request, call) =>
+      store(call).stats.snapshotReads.measureStream(list(store(call), request))
     ),
-    unaryMethod(
-      `${SERVICE}/Delete`,
-      async (request, call) => {
-        const { key, third: to } = readSnapshotRequest(request)
-        await store(call).feature(keyedSnapshotFeature).delete(key, to)
-        return EMPTY
-      },
-      { place: 'leader', operation: 'APPEND_SNAPSHOT' }
-    ),
-    {
-      path: `${SERVICE}/List`,
-      operation: 'LIST_SNAPSHOTS',
-      kind: 'serverStream',
-      place: 'store',
-      open: call =>
-        new FlowControlledStream(call, { ...options, heldBytes: request => request.length }, request =>
-          store(call).stats.snapshotReads.measureStream(list(store(call), request))
-        )
-    },
-    unaryMethod(`${SERVICE}/GetLast`, (request, call) => last(store(call), request), {
-      place: 'store',
-      operation: 'LIST_SNAPSHOTS'
-    })
+    replicaMethod(`${SERVICE}/GetLast`, 'LIST_SNAPSHOTS', (request, call) => last(store(call), request))
   ]
 }
 

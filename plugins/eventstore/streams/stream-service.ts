@@ -20,15 +20,15 @@ import {
   type GrpcMethod,
   type GrpcService,
   listMethod,
-  type ServerCall,
-  unaryMethod
+  type ServerCall
 } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
+import { emptyResponseMethod, leaderMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { OpenStreamCall } from './open-stream-call.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
-const CHANGING = { place: 'leader', operation: 'CHANGE_PERSISTENT_STREAM' } as const
+const CHANGE = 'CHANGE_PERSISTENT_STREAM'
 /** How long a node that is shutting down waits for clients to finish their batches. */
 const REVOKE_TIMEOUT_MS = 2000
 
@@ -43,10 +43,8 @@ export function streamService(
     codec: Codec<Request>,
     make: (streams: StreamApi, request: Request) => Promise<void>
   ): GrpcMethod =>
-    listMethod(
-      `${SERVICE}/${name}`,
-      (request, call) => make(streamsOf(call), decodeMessage(codec, request)).then(() => []),
-      CHANGING
+    emptyResponseMethod(`${SERVICE}/${name}`, CHANGE, (request, call) =>
+      make(streamsOf(call), decodeMessage(codec, request))
     )
   return {
     methods: [
@@ -59,7 +57,7 @@ export function streamService(
         finalAnswers: () => new OpenSegments(),
         open: call => new OpenStreamCall(call, eventStore.get(call.context), readLimits)
       },
-      unaryMethod(`${SERVICE}/CreateStream`, (request, call) => create(streamsOf(call), request), CHANGING),
+      leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) => create(streamsOf(call), request)),
       change('UpdateStream', UpdateStreamRequest, (streams, { streamId, streamName, segments }) =>
         streams.update(streamId, { name: streamName, segments })
       ),

@@ -7,21 +7,15 @@ import {
   TransformationState,
   TransformRequest
 } from '../../../src/wire/generated/event.js'
-import {
-  type GrpcMethod,
-  type GrpcService,
-  listMethod,
-  type ServerCall,
-  unaryMethod
-} from '../../../src/wire/grpc/index.js'
+import { type GrpcService, listMethod, type ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   encodeMessage,
   GrpcStatus,
-  type Operation,
   readEmbeddedMessage,
   ServerError
 } from '../../../src/wire/index.js'
+import { emptyResponseMethod, leaderMethod } from '../methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 import { ChangeStream } from './change-stream.js'
 
@@ -72,14 +66,10 @@ export function transformationService(eventStore: EventStore, options: Transform
           ),
         { ...preparing, place: 'store' }
       ),
-      unaryMethod(
-        `${SERVICE}/StartTransformation`,
-        async (request, call) => {
-          const id = await calls(call).start(decodeMessage(StartTransformationRequest, request).description)
-          return encodeMessage(TransformationId, { id })
-        },
-        preparing
-      ),
+      leaderMethod(`${SERVICE}/StartTransformation`, 'PREPARE_TRANSFORMATION', async (request, call) => {
+        const id = await calls(call).start(decodeMessage(StartTransformationRequest, request).description)
+        return encodeMessage(TransformationId, { id })
+      }),
       {
         ...preparing,
         kind: 'bidiStream',
@@ -93,28 +83,16 @@ export function transformationService(eventStore: EventStore, options: Transform
             read: message => readRequest(message, call, options)
           })
       },
-      emptyResponseMethod('CancelTransformation', 'PREPARE_TRANSFORMATION', (request, call) =>
+      emptyResponseMethod(`${SERVICE}/CancelTransformation`, 'PREPARE_TRANSFORMATION', (request, call) =>
         calls(call).cancel(decodeMessage(TransformationId, request).id)
       ),
-      emptyResponseMethod('ApplyTransformation', 'APPLY_TRANSFORMATION', (request, call) => {
+      emptyResponseMethod(`${SERVICE}/ApplyTransformation`, 'APPLY_TRANSFORMATION', (request, call) => {
         const { transformationId, lastSequence } = decodeMessage(ApplyTransformationRequest, request)
         return calls(call).apply(transformationId?.id ?? '', lastSequence, call.rights.identity.name)
       }),
-      emptyResponseMethod('Compact', 'APPLY_TRANSFORMATION', (_, call) => calls(call).compact())
+      emptyResponseMethod(`${SERVICE}/Compact`, 'APPLY_TRANSFORMATION', (_, call) => calls(call).compact())
     ]
   }
-}
-
-/** Defines a method whose response is an empty stream, as the protocol specifies for these calls. */
-function emptyResponseMethod(
-  name: string,
-  operation: Operation,
-  handler: (request: Buffer, call: ServerCall) => Promise<void>
-): GrpcMethod {
-  return listMethod(`${SERVICE}/${name}`, (request, call) => handler(request, call).then(() => []), {
-    place: 'leader',
-    operation
-  })
 }
 
 /** Decodes a `TransformRequest`. A replacement keeps its original bytes and goes through the same interceptors as an appended event. */

@@ -1,0 +1,51 @@
+import { type GrpcMethod, listMethod, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
+import type { Operation } from '../../src/wire/index.js'
+import { FlowControlledStream, type FlowControlOptions } from './flow-controlled-stream.js'
+
+type Handler<Result> = (request: Buffer, call: ServerCall) => Result
+
+/** Defines a unary method that the context's leader serves. */
+export function leaderMethod(
+  path: string,
+  operation: Operation,
+  handler: Handler<Promise<Buffer>>
+): GrpcMethod {
+  return unaryMethod(path, handler, { place: 'leader', operation })
+}
+
+/** Defines a unary method that any node with a replica of the context can serve. */
+export function replicaMethod(
+  path: string,
+  operation: Operation,
+  handler: Handler<Promise<Buffer>>
+): GrpcMethod {
+  return unaryMethod(path, handler, { place: 'store', operation })
+}
+
+/** Like `leaderMethod`, for the calls whose response the protocol specifies as an empty stream. */
+export function emptyResponseMethod(
+  path: string,
+  operation: Operation,
+  handler: Handler<Promise<void>>
+): GrpcMethod {
+  return listMethod(path, (request, call) => handler(request, call).then(() => []), {
+    place: 'leader',
+    operation
+  })
+}
+
+/** Like `replicaMethod`, for a response that is streamed in batches, with flow control. */
+export function streamedMethod(
+  path: string,
+  operation: Operation,
+  options: FlowControlOptions,
+  respond: Handler<AsyncIterable<Buffer[]>>
+): GrpcMethod {
+  return {
+    path,
+    operation,
+    kind: 'serverStream',
+    place: 'store',
+    open: call => new FlowControlledStream(call, options, request => respond(request, call))
+  }
+}
