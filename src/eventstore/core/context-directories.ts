@@ -110,15 +110,11 @@ export class ContextDirectories {
   /** A directory that holds events is always available, because older releases put contexts in directories that also had other uses. */
   async #isAvailable(path: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
-    if (
-      names.some(
-        name =>
-          this.#isSegment(name) ||
-          isStagingDirectory(name) ||
-          [PRESERVED_DIRECTORY, RETURNED_DIRECTORY, LABEL_FILE].includes(name)
-      )
-    )
-      return true
+    const isOfReplica = (name: string) =>
+      this.#isSegment(name) ||
+      isStagingDirectory(name) ||
+      [PRESERVED_DIRECTORY, RETURNED_DIRECTORY].includes(name)
+    if (names.some(isOfReplica)) return true
     if (names.length > 0 || this.#isUsed(path)) return false
     return !(await fs.exists(path)) || fs.isDirectory(path)
   }

@@ -129,10 +129,7 @@ export class ContextStore implements ApiServices {
     }
     const start = Math.max(fromToken, this.state.segments.firstToken)
     const toCaller: TrackerSink = {
-      clientId: sink.clientId,
-      purpose: sink.purpose,
-      send: message => sink.send(message),
-      hasCapacityFor: bytes => sink.hasCapacityFor?.(bytes) ?? true,
+      ...sink,
       end: error => sink.end(error === undefined ? undefined : this.#readFailed(error))
     }
     const tracker = new EventTracker(source, toCaller, this.options.tracker, start, () =>

@@ -32,7 +32,11 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   await runPendingWork()
   t.equal(first.call.outcome, 'OK')
   t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
-  t.equal(fixture.streams.deliveries.size, 0, 'a stream without clients is inactive')
+  t.equal(
+    fixture.streams.deliveries.get(fixture.streams.statuses()[0]!.id),
+    undefined,
+    'a stream without clients is inactive'
+  )
 
   const second = await fixture.connect()
   await fixture.append(2)

@@ -1,4 +1,5 @@
-import { type EventHead, EventScanner } from '../../../wire/index.js'
+import { FRAME_HEADER_BYTES } from '../../../storage/index.js'
+import { EventScanner } from '../../../wire/index.js'
 import { isClassic, scanMarkedEvent } from './stored-event.js'
 
 /** A range of sequence numbers, inclusive at both ends. */
@@ -28,58 +29,37 @@ export interface SequenceConflict {
   readonly actual: number
 }
 
-const FRAME_HEADER_BYTES = 8
-
 /** Scans the `count` event frames (`u32 length, u32 crc, bytes`) of a transaction. */
 export function scanFrames(frames: Buffer, count: number): TransactionScan {
-  const scan = new ScanBuilder(count)
+  const aggregateIds: (string | undefined)[] = []
+  const sequenceNumbers: number[] = []
+  const timestampsMs: number[] = []
+  const frameOffsets: number[] = []
+  const ranges = new Map<string, SequenceRange>()
+  let conflict: SequenceConflict | undefined
   const events = new EventScanner(frames)
   let offset = 0
   for (let i = 0; i < count; i++) {
     const start = offset + FRAME_HEADER_BYTES
     const end = start + frames.readUInt32BE(offset)
-    scan.add(
-      isClassic(frames, start, end) ? events.read(start, end) : scanMarkedEvent(frames, start, end),
-      offset
-    )
+    const head = isClassic(frames, start, end) ? events.read(start, end) : scanMarkedEvent(frames, start, end)
+    const { sequenceNumber } = head
+    const aggregateId = head.isDomainEvent ? head.aggregateIdentifier : undefined
+    aggregateIds.push(aggregateId)
+    sequenceNumbers.push(sequenceNumber)
+    timestampsMs.push(head.timestampMs)
+    frameOffsets.push(offset)
     offset = end
+    if (aggregateId === undefined) continue
+    const range = ranges.get(aggregateId)
+    if (range === undefined) ranges.set(aggregateId, { first: sequenceNumber, last: sequenceNumber })
+    else if (sequenceNumber !== ++range.last)
+      conflict ??= { aggregateId, expected: range.last, actual: sequenceNumber }
   }
-  return scan
+  return { count, aggregateIds, sequenceNumbers, timestampsMs, frameOffsets, ranges, conflict }
 }
 
 /** Returns whether the frames hold classic events. Checks only the first frame, since all events of a transaction have the same form. */
 export function hasClassicEvents(frames: Buffer): boolean {
   return isClassic(frames, FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frames.readUInt32BE(0))
-}
-
-class ScanBuilder implements TransactionScan {
-  readonly aggregateIds: (string | undefined)[] = []
-  readonly sequenceNumbers: number[] = []
-  readonly timestampsMs: number[] = []
-  readonly frameOffsets: number[] = []
-  readonly ranges = new Map<string, SequenceRange>()
-  conflict: SequenceConflict | undefined
-
-  constructor(readonly count: number) {}
-
-  add(head: EventHead, frameOffset: number): void {
-    const aggregateId = head.isDomainEvent ? head.aggregateIdentifier : undefined
-    this.aggregateIds.push(aggregateId)
-    this.sequenceNumbers.push(head.sequenceNumber)
-    this.timestampsMs.push(head.timestampMs)
-    this.frameOffsets.push(frameOffset)
-    if (aggregateId !== undefined) this.#extend(aggregateId, head.sequenceNumber)
-  }
-
-  #extend(aggregateId: string, sequenceNumber: number): void {
-    const range = this.ranges.get(aggregateId)
-    if (range === undefined) {
-      this.ranges.set(aggregateId, { first: sequenceNumber, last: sequenceNumber })
-      return
-    }
-    range.last++
-    if (sequenceNumber !== range.last) {
-      this.conflict ??= { aggregateId, expected: range.last, actual: sequenceNumber }
-    }
-  }
 }

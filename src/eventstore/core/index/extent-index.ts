@@ -36,34 +36,24 @@ const EVENTS_PER_TIME_POINT = 4096
 /** The in-memory aggregate and time index of one extent (see `storage/segments/format/segment-extent.ts`). */
 export class ExtentIndex {
   readonly #runs = new Map<string, MutableRun>()
-  readonly #timePoints: TimePoint[] = []
-  #timestampMaxMs: number
+  readonly timePoints: TimePoint[] = []
   #nextToken: number
 
   constructor(
     /** First token of the extent. */
     readonly extent: number,
-    timestampMaxBeforeMs: number,
+    /** The highest timestamp of all events up to the end of this extent. Initially, that of the earlier extents. */
+    public timestampMaxMs: number,
     readonly segment = extent
   ) {
-    this.#timestampMaxMs = timestampMaxBeforeMs
     this.#nextToken = extent
-  }
-
-  /** The highest timestamp of all events up to the end of this extent. */
-  get timestampMaxMs(): number {
-    return this.#timestampMaxMs
-  }
-
-  get timePoints(): readonly TimePoint[] {
-    return this.#timePoints
   }
 
   add(aggregateId: string | undefined, sequenceNumber: number, timestampMs: number, position: number): void {
     if ((this.#nextToken - this.extent) % EVENTS_PER_TIME_POINT === 0) {
-      this.#timePoints.push({ token: this.#nextToken, timestampMaxMs: this.#timestampMaxMs })
+      this.timePoints.push({ token: this.#nextToken, timestampMaxMs: this.timestampMaxMs })
     }
-    if (timestampMs > this.#timestampMaxMs) this.#timestampMaxMs = Math.min(timestampMs, TIMESTAMP_MAX)
+    if (timestampMs > this.timestampMaxMs) this.timestampMaxMs = Math.min(timestampMs, TIMESTAMP_MAX)
     this.#nextToken++
     if (aggregateId === undefined) return
     const run = this.#runs.get(aggregateId)

@@ -1,7 +1,12 @@
 import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
-import { type FileSystem, type OfflineSegment, StorageCorruptionError } from '../../../storage/index.js'
+import {
+  type FileSystem,
+  type OfflineSegment,
+  StorageCorruptionError,
+  writeSynced
+} from '../../../storage/index.js'
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 import type { PortableCheckpoint } from '../state-schema.js'
 import { decodeItems, encodeItem } from '../transfer/chunks.js'
@@ -89,13 +94,14 @@ export class PreservedState {
 
   /** Rewrites the manifest with a different context id. */
   async reassign(contextId: number): Promise<void> {
-    await this.#fs.remove(join(this.path, 'unfinished'))
     await this.#writeManifest({ ...(await this.manifest()), contextId })
   }
 
   async #writeManifest(manifest: StoredManifest): Promise<void> {
     const json = Buffer.from(`\n${JSON.stringify(manifest)}\n`)
-    await this.#writeFile('unfinished', Buffer.concat([Buffer.from(sha256(json)), json]))
+    await writeSynced(this.#fs, join(this.path, 'unfinished'), [
+      Buffer.concat([Buffer.from(sha256(json)), json])
+    ])
     await this.#fs.syncDirectory(this.path)
     await this.#fs.rename(join(this.path, 'unfinished'), join(this.path, MANIFEST))
     await this.#fs.syncDirectory(this.path)
@@ -147,20 +153,10 @@ export class PreservedState {
   async #writeAll(kind: FileKind, chunks: AsyncIterable<Buffer> | readonly Buffer[]): Promise<string[]> {
     const hashes: string[] = []
     for await (const bytes of coalesce(chunks)) {
-      await this.#writeFile(`${kind}-${hashes.length}`, bytes)
+      await writeSynced(this.#fs, join(this.path, `${kind}-${hashes.length}`), [bytes])
       hashes.push(sha256(bytes))
     }
     return hashes
-  }
-
-  async #writeFile(name: string, bytes: Buffer): Promise<void> {
-    const file = await this.#fs.open(join(this.path, name), 'create')
-    try {
-      await file.write([bytes], 0)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
   }
 
   async #readFile(name: string): Promise<Buffer> {

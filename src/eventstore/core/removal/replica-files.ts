@@ -8,12 +8,10 @@ import {
   TEMPORARY_FILES,
   type TransactionStamp
 } from '../../../storage/index.js'
-import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextDirectories } from '../context-directories.js'
-import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
+import type { ContextDefinition } from '../event-store-options.js'
 import { writePreservedStore } from '../preserved/preserve.js'
 import { PreservedState } from '../preserved/preserved-state.js'
-import type { PreservedStores } from '../preserved/preserved-stores.js'
+import type { PreservedStores, PreservedStoresOptions } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import type { ContextCheckpoint } from '../state-schema.js'
@@ -26,10 +24,7 @@ import { RESTORED_DIRECTORY } from './spare-segments.js'
 /** The details of a removal that are recorded in the quarantine metadata. */
 export type RemovalDetails = Pick<QuarantineMetadata, 'reason' | 'member' | 'peers'>
 
-export interface ReplicaFilesOptions extends CoreDeps {
-  readonly suffix: string
-  readonly directories: ContextDirectories
-  readonly checkpointer: Checkpointer
+export interface ReplicaFilesOptions extends PreservedStoresOptions {
   readonly preserved: PreservedStores
   readonly quarantine: Quarantine
 }

@@ -5,10 +5,10 @@ import {
   type SegmentSummary,
   VirtualSegments
 } from '../../../storage/index.js'
-import { BACKUP_SUFFIX, type ContextDirectories, parseEventFileName } from '../context-directories.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
 import type { CoreDeps } from '../event-store-options.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
-import type { Quarantine } from './quarantine.js'
+import type { QuarantineReaderOptions } from './quarantined-events.js'
 
 /** Subdirectory of a context into which operators copy event files from a backup, to replace offloaded segments that are lost. */
 export const RESTORED_DIRECTORY = 'restored'
@@ -16,10 +16,7 @@ export const RESTORED_DIRECTORY = 'restored'
 /** How long a record source is reused for reads from peers. A source lists its files only once, and caches the locations of records. */
 const SOURCE_REUSE_MS = 10_000
 
-export interface SpareSegmentsOptions extends Pick<CoreDeps, 'fs' | 'clock'> {
-  readonly suffix: string
-  readonly directories: ContextDirectories
-  readonly quarantine: Quarantine
+export interface SpareSegmentsOptions extends QuarantineReaderOptions, Pick<CoreDeps, 'clock'> {
   /** Returns the directory of a context's running replica, or undefined if none is running. The files in that directory are not spare. */
   readonly inUse: (context: string) => string | undefined
 }

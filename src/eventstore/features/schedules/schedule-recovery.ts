@@ -68,7 +68,6 @@ async function tokensByEvent(
 }
 
 async function remove(schedules: ScheduleStore, token: string): Promise<void> {
-  if (token === '') return
   await schedules.prepare(token)
   schedules.remove(token)
 }

@@ -28,11 +28,6 @@ export class DeliveryManager implements StreamDeliveryDeps {
     return this.#leadership !== undefined
   }
 
-  /** Number of streams that this node is delivering, or whose progress it has not stored yet. */
-  get size(): number {
-    return this.#byId.size
-  }
-
   get(id: string): StreamDelivery | undefined {
     return this.#byId.get(id)
   }
