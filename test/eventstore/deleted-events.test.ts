@@ -313,3 +313,19 @@ t.test('a deletion triggers a checkpoint once the unwritten keys exceed 16 MiB',
   t.equal(await checkpointsAfterDeletion(2), 1)
   t.equal(store.state.overlay.bytes, 0)
 })
+
+t.test('watermarks never move back, and a failed read of the oldest one is not cached', async t => {
+  const { store } = await open(dcbDisk())
+  const retention = store.feature(retentionFeature)
+  await append(store, [tagged('a'), tagged('b')])
+  await retention.recordWatermark({ token: 2, atMs: 20 }, false)
+  await retention.recordWatermark({ token: 1, atMs: 10 }, true)
+  t.same([retention.progress.markedBefore, retention.progress.lastSeal], [2, undefined])
+
+  const { overlay } = store.state
+  const range = overlay.range.bind(overlay)
+  overlay.range = () => Promise.reject(new Error('too many iterators'))
+  await t.rejects(retention.progress.oldestWatermark(), /too many iterators/)
+  overlay.range = range
+  t.same(await retention.progress.oldestWatermark(), { token: 2, atMs: 20 })
+})

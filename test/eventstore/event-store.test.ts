@@ -2,7 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { aggregateFeature, scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
+import { encodeEntry } from '../../src/eventstore/core/entry.js'
+import { AggregateEntry, encodeAppendEntry } from '../../src/eventstore/features/aggregates/append-entry.js'
+import {
+  aggregateFeature,
+  StateImport,
+  scheduleFeature,
+  snapshotFeature
+} from '../../src/eventstore/index.js'
 import { MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
@@ -293,3 +300,30 @@ async function advance(node: StoreFixture, ms: number): Promise<void> {
     node.clock.advance(0)
   }
 }
+
+t.test('rejects an aggregate id or a sequence number that the index cannot hold', async t => {
+  const node = await StoreFixture.open(disk(t))
+  const aggregates = node.store.feature(aggregateFeature)
+  await t.rejects(aggregates.append([event('a', 0), event('é'.repeat(32_768), 0)]), { code: 'AXONIQ-2001' })
+  await t.rejects(aggregates.append([event('a', -1)]), /Invalid sequence number -1 for aggregate a$/)
+  t.equal(node.store.lastToken(), -1)
+  await node.eventStore.close()
+})
+
+t.test("ignores another context's log entry, and stops at an entry of an unknown kind", async t => {
+  const node = await StoreFixture.open(disk(t))
+  const { state } = node.store
+  const header = node.store.header(AggregateEntry.append)
+  const data = encodeAppendEntry({ ...header, contextId: header.contextId + 1 }, [event('a', 0)])
+  await state.prepare(data)
+  t.same([state.apply({ index: 9, term: 1, data }), node.store.lastToken()], [undefined, -1])
+  const unknown = { index: 9, term: 1, data: encodeEntry({ ...header, kind: 255 }) }
+  t.throws(() => state.apply(unknown), /unknown kind 255: it was written by a newer version/)
+  await node.eventStore.close()
+})
+
+t.test('a backup cannot be imported into a state store that has a checkpoint', async t => {
+  const options = disk(t)
+  await (await StoreFixture.open(options)).eventStore.close()
+  await t.rejects(new StateImport(options.store).open(), /already contains data/)
+})

@@ -1,5 +1,8 @@
+import { basename } from 'node:path'
 import t from 'tap'
+import { Quarantine } from '../../src/eventstore/core/removal/quarantine.js'
 import { aggregateFeature } from '../../src/eventstore/index.js'
+import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'
@@ -103,3 +106,28 @@ t.test('a full disk postpones the quarantine of a superseded replica, but not of
   t.not(eventFiles().length, 0)
   t.same(await quarantine.eventFiles(entry!.directory), eventFiles())
 })
+
+t.test(
+  'quarantined files never overwrite those of an earlier entry, or join those of another cluster',
+  async t => {
+    const fs = new FaultyFileSystem({ seed: 1 })
+    const quarantine = new Quarantine({
+      fs,
+      clock: new ManualClock(),
+      log: silentLogger,
+      directory: '/events',
+      suffix: '.events'
+    })
+    const note = { reason: 'removed', context: 'orders', cluster: 'one' } as const
+    const file = '/events/orders/00000000000000000000.events'
+    const begin = async (cluster: string) =>
+      basename(await quarantine.begin('orders', { ...note, cluster }, [file]))
+    fs.put(file, Buffer.from('events'))
+    await quarantine.admit('orders', note, [file])
+    t.equal(await begin('one'), 'orders.2', 'a finished entry is left alone')
+    t.equal(await begin('one'), 'orders.2', 'an unfinished entry is resumed')
+    t.equal(await begin('two'), 'orders.3')
+    fs.put(`/events/_quarantine/orders.2/${basename(file)}`, Buffer.from('older events'))
+    t.equal(await begin('one'), 'orders.4')
+  }
+)

@@ -217,3 +217,24 @@ t.test('a stream positioned beyond the head is reported for as long as it is ope
   for (const stream of streams) await stream.return(undefined)
   t.same(store.readersAhead.list(), [])
 })
+
+t.test('an append without events returns the head and writes no log entry', async t => {
+  const options = dcbDisk()
+  const { store } = await Member.open(options)
+  await append(store, [{ id: 'a', name: 'A', tags: [] }])
+  t.same([await append(store, []), options.history.lastIndex], [1, 1])
+})
+
+t.test('the tags of an event cannot grow beyond 1 MiB', async t => {
+  const { store } = await Member.open(dcbDisk())
+  const { tags } = store.feature(dcbFeature)
+  const large = (prefix: string) =>
+    Array.from({ length: 10 }, (_, i) => `${prefix}${i}=${'v'.repeat(60_000)}`)
+  await append(store, [{ id: 'a', name: 'A', tags: [] }])
+  await tags.add(tagsRequest(0, large('a')))
+  await t.rejects(tags.add(tagsRequest(0, large('b'))), {
+    code: 'AXONIQ-2001',
+    message: /would exceed 1048576/
+  })
+  t.equal((await tags.get(tagsRequest(0))).length, 10)
+})

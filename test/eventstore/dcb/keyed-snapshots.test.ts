@@ -43,3 +43,11 @@ t.test('keyed snapshots behave like a sorted map, across checkpoints and a trans
   t.equal(await list(leader), '9223372036854775806:1')
   t.equal(options.history.entries.length - entries, 3, 'one entry deletes at most 1,000 snapshots')
 })
+
+t.test('a key has no last snapshot once all of its snapshots are deleted', async t => {
+  const snapshots = (await Member.open(dcbDisk())).store.feature(keyedSnapshotFeature)
+  const key = Buffer.from('key')
+  for (const sequence of [1n, 2n]) await snapshots.add(key, { sequence, snapshot: Buffer.of(32, 1) }, false)
+  await snapshots.delete(key, 3n)
+  t.equal(await snapshots.last(key), undefined)
+})

@@ -1,8 +1,10 @@
 import t from 'tap'
-import { type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
+import { aggregateFeature, type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
+import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'
+import { event } from '../store-fixture.js'
 import { Member } from '../transfer-fixture.js'
 import { append, commit, dcbDisk, NEVER_CANCELLED, source, untilIndexIdle } from './dcb-fixture.js'
 
@@ -154,4 +156,34 @@ t.test('a reader receives large events one at a time, each preceded by an empty 
       sizes += events.length
     t.equal(sizes, '01'.repeat(8))
   }
+})
+
+t.test('a truncated SSTable is rebuilt', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const fs = options.fs as FaultyFileSystem
+  let member = await Member.open(options)
+  await fill(member.store, 600)
+  t.equal((await untilIndexIdle(member.store)).tables, 1)
+  await member.close()
+  const path = `${TABLES}/${(await fs.list(TABLES))[0]}`
+  for (const lostBytes of [1, fs.contentOf(path).length - 100]) {
+    fs.put(path, fs.contentOf(path).subarray(0, -lostBytes))
+    member = await Member.open(options)
+    t.equal(member.store.feature(dcbFeature).indexStats.tables, 0, `without its last ${lostBytes} bytes`)
+    await untilIndexIdle(member.store)
+    t.ok(await findsAll(member.store))
+    await member.close()
+  }
+})
+
+t.test('a conversion whose index fails to open can be retried', async t => {
+  const options = { ...dcbDisk(), dcb: false }
+  const { store, eventStore } = await Member.open(options)
+  await store.feature(aggregateFeature).append([event('a', 0)])
+  const list = options.fs.list.bind(options.fs)
+  options.fs.list = () => Promise.reject(new Error('the volume is gone'))
+  await t.rejects(eventStore.convertContext(store.options), /the volume is gone/)
+  options.fs.list = list
+  await eventStore.convertContext(store.options)
+  t.equal((await untilIndexIdle(store)).unindexedEvents, 0)
 })

@@ -12,7 +12,7 @@ import {
   SnapshottedSourceEventsResponse,
   SourceEventsResponse
 } from '../../../src/wire/generated/dcb.js'
-import { MemoryQuota } from '../../../src/wire/grpc/index.js'
+import { MemoryQuota, type StreamCall, type StreamMethod } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   encodeMessage,
@@ -22,7 +22,7 @@ import {
   wrapMessage
 } from '../../../src/wire/index.js'
 import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
-import { dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { append, dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
 import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../../support/dcb-port.js'
@@ -188,4 +188,26 @@ t.test('slow checks are counted, and logged at most every ten seconds', async t 
     await checks.measure({ from: 7, criteria: [] }, async () => clock.advance(ms))
   t.equal(checks.count, 3)
   t.has(lines, [{ tookMs: 1000, marker: 7 }, { tookMs: 8000 }])
+})
+
+t.test('a stream pauses under backpressure, and continues when the transport drains', async t => {
+  const { store, eventStore, clock } = await Member.open(dcbDisk())
+  const method = dcbServiceOf(eventStore).methods.find(({ path }) => path.endsWith('/Stream')) as StreamMethod
+  let written = 0
+  const call = { context: 'default', peer: 'client', write: () => ++written < 0, end() {}, fail() {} }
+  const listener = method.open(call as unknown as StreamCall)
+  const appendOne = () => append(store, [{ id: 'a', name: 'A', tags: [] }])
+  const hasWritten = (count: number) => () => {
+    clock.advance(0)
+    return written === count
+  }
+  await appendOne()
+  listener.onMessage(sourceRequest({ from: 0, criteria: [] }))
+  await eventually(hasWritten(1), 'the first event is written')
+  await appendOne()
+  for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate)
+  t.ok(hasWritten(1)())
+  listener.onDrain?.()
+  await eventually(hasWritten(2), 'the second event is written')
+  listener.onCancel()
 })
