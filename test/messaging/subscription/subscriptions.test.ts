@@ -361,3 +361,13 @@ t.test('subscription query statistics', async t => {
     }
   )
 })
+
+t.test('an initial-result request that must wait for a handler counts against the memory limit', async t => {
+  const { queries } = queriesWith({ heldBytesMax: 1000 })
+  const handler = new Handler(queries)
+  const subscriber = new Subscriber(queries)
+  subscriber.subscribe('s1', { numberOfPermits: 10 })
+  handler.stream.unsubscribe('find')
+  subscriber.requestInitialResult('s1', { component: 'x'.repeat(2000) })
+  t.same(subscriber.results, ['initial AXONIQ-1900'])
+})

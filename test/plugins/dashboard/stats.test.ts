@@ -4,12 +4,15 @@ import { MessageStats } from '../../../plugins/dashboard/message-stats.js'
 import { Rates } from '../../../plugins/dashboard/rates.js'
 import { COLLECTION_INTERVAL_MS, StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { sumHandlers } from '../../../plugins/dashboard/sums.js'
+import { buildUserState } from '../../../plugins/dashboard/user-state.js'
 import { ManualClock } from '../../../src/kernel/index.js'
+import { ALL_RIGHTS } from '../../../src/wire/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
 import { command } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { connect } from '../../messaging/platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../../messaging/query/fixtures.js'
+import { MemoryAdministration } from '../../support/memory-administration.js'
 import { nodeStats } from './fixtures.js'
 
 function processorAt(...tokens: number[]): ListedProcessor {
@@ -156,4 +159,26 @@ t.test('counts waiting messages and errors per name, regardless of the node of t
       ['order', 1, 2, 0]
     ]
   )
+})
+
+t.test('the progress of transformations is listed by node name', async t => {
+  const administration = new MemoryAdministration('node-1')
+  await administration.initialise(['default'])
+  const progress = (eventsLeft: number) =>
+    nodeStats({
+      transformations: [
+        { context: 'default', newest: [], eventsLeft, oldContent: 'kept', obstacle: undefined }
+      ]
+    })
+  const byNode = new Map([
+    ['node-2', progress(7)],
+    ['node-1', progress(0)]
+  ])
+  const combined = combineStats(byNode, [], 0)
+  const sources = { administration, wait: undefined, clock: new ManualClock() }
+  const { contexts } = buildUserState(sources, combined, { rights: ALL_RIGHTS, wantsDetails: false })
+  t.match(contexts.find(({ name }) => name === 'default')?.transformations?.work, [
+    { node: 'node-1', eventsLeft: 0 },
+    { node: 'node-2', eventsLeft: 7 }
+  ])
 })

@@ -3,11 +3,14 @@ import { request } from 'node:http'
 import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
+import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
 import { createGuard } from '../../../plugins/rest/access/guard.js'
 import { loginRoutes, plainLoginPage } from '../../../plugins/rest/access/login-routes.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
 import { ManualClock, readBundledFile, systemClock } from '../../../src/kernel/index.js'
 import type { HttpRoute } from '../../../src/wire/index.js'
+import { messagingWith } from '../../messaging/fixtures.js'
+import { connect as connectClient } from '../../messaging/platform-fixtures.js'
 import { accessControl } from '../../support/access-control.js'
 import { ErrorLog, listener, serve } from './fixtures.js'
 
@@ -64,6 +67,7 @@ t.test('a route receives the context that was authorized', async t => {
   )
   t.equal(await (await ask('/a?context=own')).text(), 'own')
   t.equal((await ask('/a?context=own', { headers: {} })).status, 401)
+  t.equal((await ask('/a?context=own', { headers: { Authorization: 'Bearer unknown' } })).status, 401)
   for (const path of ['/a', '/a?context=other', '/a/other?context=own'])
     t.equal((await ask(path)).status, 403, path)
   t.same(await (await ask('/any')).json(), [true, false])
@@ -212,4 +216,22 @@ t.test('without the dashboard, the login page is a plain form', async t => {
 
 t.test('a missing bundled file fails with advice', async t => {
   await t.rejects(readBundledFile('dashboard/none.js'), { message: /dashboard\/none\.js.*npm run bundle/ })
+})
+
+t.test('with access control, a reconnect request applies only to the context that it names', async t => {
+  const { messaging } = messagingWith()
+  const clients = ['own', 'other'].map(context => connectClient(messaging, { context }))
+  const { gate } = accessControl({ admin: ['USE_CONTEXT@*'] })
+  const guard = createGuard({ gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined })
+  const http = listener(t, { guard })
+  await http.listen(clientRoutes(messaging))
+  const reconnect = async (query: string) => {
+    const init = { method: 'PATCH', headers: { 'AxonIQ-Access-Token': 'admin' } }
+    return (await fetch(`http://127.0.0.1:${http.port}/v1/instructions?${query}`, init)).status
+  }
+  t.same([await reconnect('client=client'), await reconnect('client=client&context=own')], [400, 200])
+  t.same(
+    clients.map(({ out }) => out.written.length),
+    [1, 0]
+  )
 })
