@@ -187,7 +187,7 @@ export class SegmentRetention {
     await this.#mutex.idle()
   }
 
-  /** Runs a change exclusively of any offload, fetch or removal. `replacement` is a temporary path, which is removed afterwards. */
+  /** Runs a change while no offload, fetch or removal is running. `replacement` is a temporary path, which is removed afterwards. */
   async runExclusive<T>(change: (replacement: string) => Promise<T>): Promise<T> {
     const { fs, directory } = this.options
     const replacement = join(directory, REPLACEMENT_FILE)
