@@ -7,8 +7,7 @@ import { NodeFileSystem } from '../../../src/storage/index.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 
-t.test('a node that forms its cluster by itself says so before its first attempt has failed', async t => {
-  const argv = ['--axoniq.axonserver.autocluster.first=node-1']
+async function form(argv: string[]) {
   const clock = new ManualClock()
   const administration = new MemoryAdministration('node-1')
   const wait: FormationStatus = {}
@@ -28,8 +27,21 @@ t.test('a node that forms its cluster by itself says so before its first attempt
     hasLeft: false,
     wait
   })
+  return { clock, administration, wait }
+}
+
+t.test('a node that forms its cluster by itself says so before its first attempt has failed', async t => {
+  const { clock, administration, wait } = await form(['--axoniq.axonserver.autocluster.first=node-1'])
   t.match(wait.reason, /first attempt/)
   clock.advance(2000)
   await until('the node is in its cluster', () => wait.reason === undefined)
   t.ok(administration.isInitialised)
+})
+
+t.test('a standalone node refuses to start if it is also configured to form a cluster', async t => {
+  const standalone = '--axoniq.axonserver.standalone=true'
+  await t.rejects(form([standalone, '--axoniq.axonserver.autocluster.first=node-2']), /are both set/)
+  const directory = t.testdir({ 't.yml': 'axoniq.axonserver.cluster-template: { first: node-2 }' })
+  const template = `--axoniq.axonserver.clustertemplate.path=${directory}/t.yml`
+  await t.rejects(form([standalone, template]), /also has a cluster template/)
 })
