@@ -1,4 +1,5 @@
-import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
+import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto'
+import { promisify } from 'node:util'
 import { Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 
@@ -11,11 +12,7 @@ const WAITING_MAX = 16
 /** Longer passwords are rejected, because hashing them could be abused to exhaust the CPU. */
 const CHARACTERS_MAX = 1024
 
-interface Cost {
-  readonly N: number
-  readonly r: number
-  readonly p: number
-}
+const deriveKey = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt)
 
 /** Hashes and verifies passwords, one at a time. A hash has the form `scrypt$N$r$p$salt$key`, with salt and key in base64. */
 export class Passwords {
@@ -46,18 +43,11 @@ export class Passwords {
     )
   }
 
-  #derive(password: string, salt: Buffer, cost: Cost): Promise<Buffer> {
+  #derive(password: string, salt: Buffer, cost: ScryptOptions): Promise<Buffer> {
     if (password.length > CHARACTERS_MAX)
       throw new ServerError('AXONIQ-2311', `The password must be at most ${CHARACTERS_MAX} characters long`)
     if (this.waiting >= WAITING_MAX)
       throw new ServerError('AXONIQ-1900', 'Too many password checks are in progress. Try again shortly')
-    return this.#mutex.run(
-      () =>
-        new Promise<Buffer>((resolve, reject) => {
-          scrypt(password.normalize('NFC'), salt, KEY_BYTES, cost, (error, key) =>
-            error === null ? resolve(key) : reject(error)
-          )
-        })
-    )
+    return this.#mutex.run(() => deriveKey(password.normalize('NFC'), salt, KEY_BYTES, cost))
   }
 }

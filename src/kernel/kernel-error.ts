@@ -26,6 +26,11 @@ export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends
   }
 }
 
+/** Wraps an error that a plugin's `register`, `start` or `stop` threw. */
+export function pluginError(code: KernelErrorCode & `${string}_FAILED`, plugin: string, cause: unknown) {
+  return new KernelError(code, { plugin, reason: reasonOf(cause) }, { cause })
+}
+
 /** Returns the first line of an error's message without the trailing period, for embedding in another message. */
 export function reasonOf(error: unknown): string {
   const text = error instanceof Error ? error.message || error.name : String(error)

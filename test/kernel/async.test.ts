@@ -237,7 +237,6 @@ t.test('KeyedQueue', async t => {
     const waiting = Array.from({ length: 100 }, () => queue.run('slow'))
     await Promise.all([queue.run('a'), queue.run('b')])
     t.strictSame(runs, ['slow', 'a', 'b'])
-    t.strictSame([queue.has('slow'), queue.has('a')], [true, false])
     slow.resolve()
     await Promise.all([...waiting, queue.idle()])
     t.strictSame(runs, ['slow', 'a', 'b', 'slow'])

@@ -53,7 +53,6 @@ const eventSubject: Subject<Event> = {
     sequenceNumber: event.aggregateSequenceNumber,
     isDomainEvent: event.aggregateType !== '',
     timestampMs: event.timestamp,
-    snapshot: event.snapshot,
     type: event.payload?.type ?? '',
     revision: event.payload?.revision ?? ''
   })

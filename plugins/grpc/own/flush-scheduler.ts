@@ -9,14 +9,13 @@ export interface Flushable {
  */
 export class FlushScheduler {
   #waiting: Flushable[] = []
-  readonly #flush = () => this.#flushAll()
 
   add(connection: Flushable): void {
     if (this.#waiting.length === 0) setImmediate(this.#flush)
     this.#waiting.push(connection)
   }
 
-  #flushAll(): void {
+  readonly #flush = (): void => {
     const waiting = this.#waiting
     this.#waiting = []
     for (const connection of waiting) connection.flush()

@@ -22,11 +22,6 @@ export class KeyedQueue {
     this.#semaphore = new Semaphore(concurrency)
   }
 
-  /** Whether a run for this key is in progress or queued. */
-  has(key: string): boolean {
-    return this.#keys.has(key)
-  }
-
   /** Requests a run for `key`. Resolves when a run that started after this call has finished. */
   run(key: string): Promise<void> {
     const state = this.#keys.get(key)

@@ -1,6 +1,6 @@
 import { TIMED_OUT, withTimeout } from '../async/timeout.js'
 import type { Clock } from '../clock.js'
-import { KernelError, reasonOf } from '../kernel-error.js'
+import { KernelError, pluginError } from '../kernel-error.js'
 import type { Logger } from '../logger.js'
 import type { Plugin, PluginContext, Services } from '../plugin.js'
 import type { Settings } from '../settings.js'
@@ -66,11 +66,7 @@ export class PluginRunner {
     } catch (error) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: name }, { cause: error })
       if (error instanceof KernelError && error.code === 'KERNEL_START_TIMEOUT') throw error
-      throw new KernelError(
-        'KERNEL_START_FAILED',
-        { plugin: name, reason: reasonOf(error) },
-        { cause: error }
-      )
+      throw pluginError('KERNEL_START_FAILED', name, error)
     } finally {
       cancel.removeEventListener('abort', abort)
     }
@@ -87,11 +83,7 @@ export class PluginRunner {
       step.abort(timeout)
       return timeout
     } catch (error) {
-      return new KernelError(
-        'KERNEL_STOP_FAILED',
-        { plugin: name, reason: reasonOf(error) },
-        { cause: error }
-      )
+      return pluginError('KERNEL_STOP_FAILED', name, error)
     }
   }
 

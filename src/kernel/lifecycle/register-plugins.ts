@@ -1,5 +1,5 @@
 import type { Container } from '../container.js'
-import { KernelError, reasonOf } from '../kernel-error.js'
+import { KernelError, pluginError } from '../kernel-error.js'
 import type { Logger } from '../logger.js'
 import type { Plugin, ServiceRegistry } from '../plugin.js'
 import type { Settings } from '../settings.js'
@@ -27,11 +27,7 @@ function registerPlugin(plugin: Plugin, registration: RegistrationOptions): void
     plugin.register({ services, settings, log: registration.loggerFor(plugin) })
   } catch (error) {
     if (error instanceof KernelError) throw error
-    throw new KernelError(
-      'KERNEL_REGISTER_FAILED',
-      { plugin: plugin.name, reason: reasonOf(error) },
-      { cause: error }
-    )
+    throw pluginError('KERNEL_REGISTER_FAILED', plugin.name, error)
   }
 }
 

@@ -33,11 +33,6 @@ export class ByteWriter {
     this.#bytes[this.#length++] = value
   }
 
-  u32(value: number): void {
-    this.#reserve(4)
-    this.#length = this.#bytes.writeUInt32BE(value, this.#length)
-  }
-
   /** Writes a non-negative safe integer as a base 128 varint, least significant group first. */
   varint(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0)

@@ -7,8 +7,7 @@ const TAGS = {
   sequenceNumber: 24,
   aggregateType: 34,
   timestamp: 40,
-  payload: 50,
-  snapshot: 64
+  payload: 50
 }
 /** Tags of `SerializedObject` (common.proto). */
 const PAYLOAD_TAGS = { type: 10, revision: 18 }
@@ -20,7 +19,6 @@ export interface EventHead {
   /** Whether the event belongs to an aggregate, which is the case if its aggregate type is not empty. */
   readonly isDomainEvent: boolean
   readonly timestampMs: number
-  readonly snapshot: boolean
 }
 
 /** Reads the `EventHead` of an encoded `Event`, skipping payload and metadata. Throws `MalformedMessageError`. */
@@ -34,7 +32,6 @@ export class EventScanner implements EventHead {
   sequenceNumber = 0
   isDomainEvent = false
   timestampMs = 0
-  snapshot = false
   readonly #bytes: Buffer
   readonly #reader: FieldReader
   #identifierStart = 0
@@ -53,7 +50,6 @@ export class EventScanner implements EventHead {
     this.sequenceNumber = 0
     this.isDomainEvent = false
     this.timestampMs = 0
-    this.snapshot = false
     for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
       switch (tag) {
         case TAGS.aggregateIdentifier:
@@ -68,9 +64,6 @@ export class EventScanner implements EventHead {
           break
         case TAGS.timestamp:
           this.timestampMs = reader.int64()
-          break
-        case TAGS.snapshot:
-          this.snapshot = reader.bool()
           break
         default:
           reader.skip(tag)

@@ -78,8 +78,8 @@ t.test('data added by a newer version is skipped', t => {
 t.test('a message of an unknown type is skipped and counted', t => {
   const writer = beginFrame(FrameKind.messages, 64)
   writer.u8(Section.records)
-  writer.u32(4 + 3)
-  writer.u32(3)
+  writer.setU32(writer.skip(4), 4 + 3)
+  writer.setU32(writer.skip(4), 3)
   for (const byte of [99, 1, 2]) writer.u8(byte)
   const assembler = new FrameAssembler({ messageBytesMax: 1000 })
   t.strictSame(unpack([writer.finish()], assembler), [])
@@ -109,7 +109,7 @@ t.test('a heartbeat with an out-of-range disk identity is rejected', t => {
 t.test('a small frame cannot make the receiver allocate a large amount of memory', t => {
   const rows = beginFrame(FrameKind.messages, 64)
   rows.u8(Section.heartbeats)
-  rows.u32(4)
+  rows.setU32(rows.skip(4), 4)
   rows.varint(200_000_000)
   t.throws(() => unpack([rows.finish()]), /number of groups/)
   const chunk = beginFrame(FrameKind.chunk, 64)

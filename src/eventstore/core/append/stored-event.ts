@@ -81,7 +81,7 @@ export function scanMarkedEvent(bytes: Buffer, start: number, end: number): Even
     const event = reader.message()
     while (event.find(TIMESTAMP_TAG)) timestampMs = event.int64()
   }
-  return { aggregateIdentifier: '', sequenceNumber: 0, isDomainEvent: false, timestampMs, snapshot: false }
+  return { aggregateIdentifier: '', sequenceNumber: 0, isDomainEvent: false, timestampMs }
 }
 
 /** Returns a copy of a stored event of any form with a new timestamp. Used when a scheduled event is published. */

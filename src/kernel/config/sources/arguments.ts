@@ -32,7 +32,5 @@ function parseEntries(args: readonly string[], pattern: RegExp, origin: string):
 
 /** Splits on whitespace, except inside quotes. */
 function splitArguments(text: string): string[] {
-  const args: string[] = []
-  for (const [arg] of text.matchAll(/(?:[^\s"']|"[^"]*"|'[^']*')+/g)) args.push(arg.replace(/["']/g, ''))
-  return args
+  return Array.from(text.matchAll(/(?:[^\s"']|"[^"]*"|'[^']*')+/g), ([arg]) => arg.replace(/["']/g, ''))
 }
