@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
+import { groupBy, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
 import { connectionBudget, TcpListener } from '../../../src/wire/index.js'
 import type { FrameSocket } from '../sockets/frame-socket.js'
@@ -172,15 +172,9 @@ export class PeerListener implements ConnectionOwner {
   }
 
   /** Returns the pending connections of the address with the most, so that a flood from one address evicts only its own connections. */
-  #busiestAddress(): Set<InboundConnection> {
-    const byHost = new Map<string | undefined, Set<InboundConnection>>()
-    let busiest = new Set<InboundConnection>()
-    for (const connection of this.#pending) {
-      const others = byHost.get(connection.host) ?? new Set()
-      byHost.set(connection.host, others.add(connection))
-      if (others.size > busiest.size) busiest = others
-    }
-    return busiest
+  #busiestAddress(): InboundConnection[] {
+    const byHost = [...groupBy(this.#pending, ({ host }) => host).values()]
+    return byHost.reduce((busiest, others) => (others.length > busiest.length ? others : busiest))
   }
 
   #addNonMember(connection: InboundConnection): void {
@@ -191,7 +185,7 @@ export class PeerListener implements ConnectionOwner {
     if (this.#nonMembers.size > NON_MEMBERS_MAX) this.#evictOldest(this.#nonMembers, this.#nonMembers)
   }
 
-  #evictOldest(connections: Set<InboundConnection>, among: ReadonlySet<InboundConnection>): void {
+  #evictOldest(connections: Set<InboundConnection>, among: Iterable<InboundConnection>): void {
     const [first] = among
     this.stats.refused++
     first?.frames.destroy()

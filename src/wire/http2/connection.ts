@@ -260,8 +260,9 @@ export class Http2Connection implements MemoryConsumer {
     bytes.write(reason, at + 8, 'latin1')
   }
 
-  #close(reason: EndReason): void {
-    this.options.counters.ended[reason]++
+  /** `reason` is omitted for a graceful shutdown, which is not counted. */
+  #close(reason?: EndReason): void {
+    if (reason !== undefined) this.options.counters.ended[reason]++
     this.#isClosed = true
     this.#streams.end()
     this.#output.flush()
@@ -269,10 +270,7 @@ export class Http2Connection implements MemoryConsumer {
   }
 
   #endIfDrained(): void {
-    if (!this.#isDrained || this.#isClosed || this.openStreams > 0) return
-    this.#isClosed = true
-    this.#output.flush()
-    this.sink.end()
+    if (this.#isDrained && !this.#isClosed && this.openStreams === 0) this.#close()
   }
 }
 
