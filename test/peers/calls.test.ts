@@ -3,14 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
-import {
-  beginFrame,
-  callNode,
-  FrameKind,
-  NodeCallError,
-  openFrame,
-  RejectedCall
-} from '../../src/peers/index.js'
+import { beginFrame, callNode, FrameKind, NodeCallError, openFrame } from '../../src/peers/index.js'
 import {
   type GrpcMethod,
   listMethod,
@@ -357,15 +350,6 @@ t.test('a unary call requires exactly one request message', async t => {
     await until('the call ends', () => received.isOver)
     t.match(received.failure?.error, { status: GrpcStatus.INTERNAL, message: reason })
   }
-})
-
-t.test('a call that could not be opened reports no failure once it is cancelled', async t => {
-  const [cancelled, waiting] = [new CallRecorder(), new CallRecorder()]
-  const error = new ServerError('AXONIQ-1500', 'not connected')
-  new RejectedCall(cancelled, error).cancel()
-  new RejectedCall(waiting, error).end()
-  await until('the failure arrives', () => waiting.isOver)
-  t.same([cancelled.failure, waiting.failure], [undefined, { error, isUnprocessed: true }])
 })
 
 t.test('a peer cannot open a call on a connection that this node initiated', async t => {

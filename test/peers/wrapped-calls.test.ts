@@ -2,7 +2,7 @@ import t from 'tap'
 import type { GrpcMethod, StreamMethod, UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { Caller } from './caller.js'
-import { StoreNodes, TrackedStream } from './forwarding-nodes.js'
+import { LIST, StoreNodes, TrackedStream, WAIT_MS } from './forwarding-nodes.js'
 
 const path = '/test.Store/Method'
 
@@ -55,3 +55,49 @@ for (const kind of ['clientStream', 'bidiStream'] as const)
     caller.drain()
     t.same(service!.received, ['1', '(drain)'])
   })
+
+t.test('a stream fails once no node has served it within the timeout', async t => {
+  const nodes = new StoreNodes()
+  nodes.c.routes.learn({ store: undefined })
+  const caller = nodes.c.open(LIST)
+  caller.send('?')
+  await nodes.settle()
+  t.equal(caller.outcome, undefined)
+  nodes.clock.advance(WAIT_MS)
+  await nodes.settle()
+  t.equal(caller.outcome, 'AXONIQ-1400')
+})
+
+t.test('a stream fails if its service throws after the stream has waited for a leader', async t => {
+  const nodes = new StoreNodes()
+  nodes.elect(undefined)
+  const open = () => {
+    throw new ServerError('AXONIQ-2000', 'rejected')
+  }
+  const { methods } = nodes.a.forwarding.apply({
+    methods: [{ path, kind: 'serverStream', place: 'leader', open }]
+  })
+  const caller = new Caller(path, call => (methods[0] as StreamMethod).open(call))
+  caller.send('?')
+  nodes.elect(nodes.a)
+  await nodes.settle()
+  t.equal(caller.outcome, 'AXONIQ-2000')
+})
+
+t.test('a forwarded call that ends without a response fails and releases its retry buffer', async t => {
+  const nodes = new StoreNodes()
+  const method: StreamMethod = {
+    path,
+    kind: 'clientStream',
+    place: 'leader',
+    open: call => new TrackedStream(call)
+  }
+  nodes.links.methodsOf('a').serve([method])
+  const routed = nodes.b.forwarding.apply({ methods: [method] }).methods[0] as StreamMethod
+  const caller = new Caller(path, call => routed.open(call))
+  caller.send('?')
+  caller.halfClose()
+  await nodes.settle()
+  t.match(caller.error, { code: 'AXONIQ-0001', message: /ended without a response/ })
+  t.equal(nodes.b.metric('kept'), 0)
+})

@@ -58,3 +58,11 @@ t.test('truncates a long description to fit in the trailers', async t => {
   t.equal(description.length, 700)
   t.ok(description.endsWith('…'))
 })
+
+t.test('errors from a copy of the package that a plugin bundles count as a ServerError', async t => {
+  const copy = await import(new URL('../../src/wire/server-error.js?copy', import.meta.url).href)
+  t.not(copy.ServerError, ServerError)
+  const error = new copy.ServerError('AXONIQ-2000', 'taken')
+  t.equal(toCallStatus(error).errorCode, 'AXONIQ-2000')
+  t.equal(error[Symbol.for('myelin:ServerError')], true, 'every release uses the same brand')
+})

@@ -276,3 +276,22 @@ t.test('a caller that cancels a rejected call is not notified', async t => {
   t.match(waiting.failure?.error.message, /cannot call itself/)
   t.equal(cancelled.isOver, false)
 })
+
+t.test('calls continue after they have filled the socket in both directions', async t => {
+  const a = await start(t, 'a')
+  const b = await start(t, 'b')
+  const message = Buffer.alloc(512 * 1024, 'x')
+  let requests = 0
+  const respond = async () => {
+    requests++
+    await responding
+    return message
+  }
+  b.network.methods.serveNodes(() => [unaryMethod(path, respond, { anyContext: true })])
+  const calls = Array.from({ length: 32 }, () =>
+    callNode(a.network.calls, b.address, { path }, message, { timeoutMs: 10_000 })
+  )
+  // Respond to all calls at once, so that the responses exceed the socket buffers too.
+  const responding: Promise<void> = until('all requests arrive', () => requests === calls.length)
+  t.ok((await Promise.all(calls)).every(response => response.equals(message)))
+})

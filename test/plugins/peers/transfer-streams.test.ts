@@ -126,3 +126,21 @@ t.test('limits the number of streams to one node, and Raft messages do not queue
   a.transport.send('b', [vote(1, 1)])
   await until('the vote arrives', () => b.recorder.messages.length === 1)
 })
+
+t.test(
+  'a transfer fails if the peer has restarted or does not run Raft, and accepts no writes after its end',
+  async t => {
+    const addresses: Addresses = new Map()
+    const a = await startNode(t, 'a', addresses)
+    const b = await startNode(t, 'b', addresses)
+    const open = () => a.transport.openStream('b', Buffer.alloc(0))
+    const ended = open()
+    ended.end()
+    await t.rejects(ended.write(Buffer.alloc(1)), { message: /after the stream has ended/ })
+
+    await b.transport.close()
+    await t.rejects(collect(open()), { message: /Raft is not running/ })
+    addresses.set('b', { ...addresses.get('b')!, incarnation: 1 })
+    await t.rejects(collect(open()), { message: /no longer at its address, or has restarted/ })
+  }
+)

@@ -1,7 +1,9 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
-import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
+import { okTrailers, responseHeaders } from '../../../src/wire/http2/grpc/response-headers.js'
+import { EncoderTable, encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
+import { FieldDecoder } from '../../../src/wire/http2/hpack/field-decoder.js'
 import type { Http2Stream, RequestHandler, RequestHead } from '../../../src/wire/http2/index.js'
 import { ErrorCode, PREFACE } from '../../../src/wire/http2/protocol.js'
 import { connectionOptions } from './support/body-server.js'
@@ -384,3 +386,41 @@ t.test(
     ])
   }
 )
+
+t.test('a client that exceeds the connection window is disconnected', async t => {
+  const holding: RequestHandler = { onRequest: stream => stream.hold(65_535) }
+  const socket = new FakeSocket(holding, connectionOptions({ connectionWindowBytes: 65_536 })).sendPreface()
+  const data = frame(0, 0, 1, Buffer.alloc(16_384))
+  socket.send(frame(1, 4, 1, postRequest), data, data, data, data)
+  t.equal(socket.isEnded, false)
+  const goAway = socket
+    .send(data)
+    .frames()
+    .find(({ type }) => type === 7)!
+  t.same([socket.isEnded, goAway.payload.readUInt32BE(4)], [true, ErrorCode.FLOW_CONTROL_ERROR])
+})
+
+t.test('a client without a header table can decode every response', async t => {
+  const table = new EncoderTable()
+  table.limit(0)
+  const decoder = new FieldDecoder(0, 10)
+  const names = [responseHeaders, okTrailers, responseHeaders, okTrailers].map(block => {
+    const bytes = typeof block === 'function' ? block(table) : block
+    return decoder
+      .decode(bytes, 0, bytes.length, 1000)!
+      .map(({ name }) => name)
+      .join()
+  })
+  t.same(names, [':status,content-type', 'grpc-status', ':status,content-type', 'grpc-status'])
+})
+
+t.test('a small write behind a pending one is sent intact', async t => {
+  const socket = new FakeSocket(new Echo(), connectionOptions())
+  socket.completesWrites = false
+  socket.sendPreface().frames()
+  for (const byte of [1, 2]) socket.send(frame(6, 0, 0, Buffer.alloc(8, byte)))
+  t.same(
+    socket.frames().map(({ payload }) => payload),
+    [Buffer.alloc(8, 1), Buffer.alloc(8, 2)]
+  )
+})

@@ -1,5 +1,8 @@
 import t from 'tap'
+import { DynamicTable } from '../../../../src/wire/http2/hpack/dynamic-table.js'
 import { FieldDecoder } from '../../../../src/wire/http2/hpack/field-decoder.js'
+import { HeaderField } from '../../../../src/wire/http2/hpack/header-field.js'
+import { decodeHuffman } from '../../../../src/wire/http2/hpack/huffman.js'
 
 type Example = readonly [hex: string, fields: string, tableBytes: number]
 
@@ -151,4 +154,17 @@ t.test('the table can be cleared and used again', t => {
   t.throws(() => decode(decoder, 'be'))
   t.equal(decode(decoder, '4001610163be'), 'a: c, a: c')
   t.end()
+})
+
+t.test('a field that is larger than the table empties it (RFC 7541 §4.4)', async t => {
+  const table = new DynamicTable(64)
+  table.add(new HeaderField('a', 'b'))
+  t.equal(table.length, 1)
+  table.add(new HeaderField('a', 'b'.repeat(64)))
+  t.same([table.length, table.size], [0, 0])
+})
+
+t.test('rejects the end-of-string symbol in either half of a byte (RFC 7541 §5.2)', async t => {
+  for (const hex of ['ffffffff', '1fffffffff'])
+    t.equal(decodeHuffman(Buffer.from(hex, 'hex'), 0, hex.length / 2), undefined, hex)
 })
