@@ -179,10 +179,10 @@ function withLongerRecord(frame: Buffer): Buffer {
 t.test('a frame with too many messages is rejected', async t => {
   const writer = beginFrame(FrameKind.messages, 1024 * 1024)
   writer.u8(Section.records)
-  writer.u32(9 * (FRAME_MESSAGES_MAX + 1))
+  writer.setU32(writer.skip(4), 9 * (FRAME_MESSAGES_MAX + 1))
   const message = new Message(MessageType.timeoutNow, 1, 2)
   for (let i = 0; i <= FRAME_MESSAGES_MAX; i++) {
-    writer.u32(5)
+    writer.setU32(writer.skip(4), 5)
     writeRecord(writer, { group: 1, message })
   }
   t.throws(() => unpack([writer.finish()]), /more than 65536 messages/)
