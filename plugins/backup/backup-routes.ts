@@ -4,7 +4,7 @@ import type { Backups } from './backups.js'
 
 const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
-/** Returns the routes behind `myelin backup create`. A backup can take hours, so one route starts it and the other reports its progress. */
+/** Returns the routes behind `myelin backup create`. A backup can take hours, so POST only starts it and GET reports its progress. */
 export function backupRoutes(backups: Backups): HttpRoute[] {
   return [
     defineRoute({

@@ -31,7 +31,7 @@ export interface BackupRun {
 
 const NOTHING_PRUNED: PruneResult = { removed: [], kept: [], warnings: [] }
 
-/** Creates backups of a running node, one at a time, and records the result of the last one. */
+/** Creates backups of a running node, one at a time, and records the result of the latest backup. */
 export class Backups {
   readonly #stopped = new AbortController()
   #running: BackupRun | undefined
@@ -52,12 +52,12 @@ export class Backups {
   }
 
   /**
-   * Starts a backup, or returns the one that is already being written to the same directory. Throws a BadRequest if the directory cannot be
-   * used, and AXONIQ-7000 while another backup is running.
+   * Starts a backup. If a backup to the same directory is already running, returns that run instead. Throws a BadRequest if the directory
+   * cannot be used, and AXONIQ-7000 while a backup to another directory is running.
    */
   async start(request: BackupRequest): Promise<BackupRun> {
     const { fs, location, directories } = this.options
-    // Captured first, so that a backup that completes while the directory is being checked is not written a second time.
+    // Read `#running` before the await. Otherwise a backup that completes during the directory check would be written a second time.
     const before = this.#running
     const folder = await resolveTargetDirectory(fs, request.folder, location, directories)
     const running = before ?? this.#running

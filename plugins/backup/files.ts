@@ -9,7 +9,7 @@ export type ThrottleHook = () => Promise<void>
 export const TEMPORARY_SUFFIX = '.tmp'
 
 const CHUNK_BYTES = 1024 * 1024
-/** Bytes written between two fsyncs. A much larger fsync would delay those of the journal. */
+/** Bytes written between two fsyncs. A much larger fsync would delay the journal's fsyncs. */
 const SYNC_BYTES = 8 * 1024 * 1024
 
 /** Returns the SHA-256 of `content`, in hex. */
@@ -55,7 +55,7 @@ export async function* throttled(
   }
 }
 
-/** Writes and fsyncs a file, and returns its SHA-256. An existing file is unlinked first, because another backup may share it. */
+/** Writes and fsyncs a file, and returns its SHA-256. An existing file is unlinked first, as it may be hard-linked to another backup. */
 export async function writeFile(
   fs: FileSystem,
   path: string,
@@ -89,14 +89,12 @@ export async function replaceFile(fs: FileSystem, path: string, content: string)
   await fs.syncDirectory(dirname(path))
 }
 
-/**
- * Returns true if an absolute path goes through a symbolic link or does not exist. Always false on a file system without symbolic links.
- */
+/** Returns true if an absolute path contains a symbolic link or does not exist. Always false if the file system has no symbolic links. */
 export async function hasSymbolicLink(fs: FileSystem, path: string): Promise<boolean> {
   return fs.realPath !== undefined && (await fs.realPath(path).catch(() => undefined)) !== path
 }
 
-/** Removes all symbolic links under `directory`, a real path, so that later writes and removals cannot reach files outside it. */
+/** Removes all symbolic links under `directory`, so that later writes and removals cannot escape it. `directory` must be a real path. */
 export async function removeSymbolicLinks(fs: FileSystem, directory: string): Promise<void> {
   for (const name of await fs.list(directory)) {
     const path = join(directory, name)
@@ -106,8 +104,8 @@ export async function removeSymbolicLinks(fs: FileSystem, directory: string): Pr
 }
 
 /**
- * Removes a file or directory tree, if it exists, without following symbolic links. The parent must be a real path, and the caller must
- * fsync it.
+ * Removes a file or directory tree, if it exists, without following symbolic links. The parent directory must contain no symbolic links in
+ * its path, and the caller must fsync that directory afterwards.
  */
 export async function removeTree(fs: FileSystem, path: string): Promise<void> {
   if ((await hasSymbolicLink(fs, path)) || !(await fs.isDirectory(path))) return fs.remove(path)

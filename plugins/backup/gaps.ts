@@ -10,7 +10,7 @@ export interface Gap {
   readonly detail?: string | undefined
 }
 
-/** Why a context has a gap. With `unconfirmed` and `noCheckpoint` it is in the backup but may be stale; with the others it is missing. */
+/** Why a context has a gap. With `unconfirmed` or `noCheckpoint`, the context is saved but may be stale. Otherwise it is missing. */
 export type GapCause = keyof typeof GAP_MESSAGES
 
 const GAP_MESSAGES = {
@@ -45,7 +45,7 @@ export function describeGaps(gaps: readonly Gap[]): string[] {
   })
 }
 
-/** Returns the gaps of a manifest or report. Versions up to 0.3.0 did not record gaps, so theirs are derived from the warnings. */
+/** Returns the gaps of a manifest or report. Versions up to 0.3.0 did not record gaps, so they are parsed from the warning texts. */
 export function gapsOf(backup: {
   readonly gaps?: readonly Gap[]
   readonly warnings: readonly string[]

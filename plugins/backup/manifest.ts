@@ -7,9 +7,7 @@ import type { Gap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */
 export const FORMAT_VERSION = 1
-/**
- * The manifest is stored twice, because nothing can be restored without it. Each file has a line with the SHA-256 of the JSON that follows.
- */
+/** The manifest is stored twice, because a restore is impossible without it. Each file has a SHA-256 line, followed by the JSON. */
 export const MANIFEST_FILES = ['manifest', 'manifest.copy'] as const
 /** Marker file that exists while a backup is being written or removed. It contains the `owner`. */
 export const INCOMPLETE_FILE = 'incomplete'
@@ -21,7 +19,7 @@ export interface Manifest {
   /** The Myelin version that wrote the backup. */
   readonly version: string
   readonly node: string
-  /** Cluster ID and member ID of the node. A node links to and prunes only its own backups. */
+  /** Cluster ID and member ID of the node. A node reuses files from, and prunes, only the backups that it owns. */
   readonly owner: string
   /** Start of the backup, in milliseconds since the epoch. Everything acknowledged earlier is included, except for `gaps`. */
   readonly takenAtMs: number

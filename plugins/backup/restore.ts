@@ -14,8 +14,8 @@ export interface NewClusterOptions extends RestoreOptions {
   /** The state store of the node. It must not be open yet. */
   readonly store: KeyValueStore
   /**
-   * The node to restore to. Its first start fills in the tags and journal ID, but the name and address must already be correct, because
-   * other nodes may join during that start.
+   * The node to restore to. The tags and journal ID are filled in when the node first starts. The name and address must already be correct,
+   * because other nodes may join during that first start.
    */
   readonly node: NodeDescription
   readonly randomId: () => string

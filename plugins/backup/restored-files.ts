@@ -20,7 +20,7 @@ export interface RestoreTarget {
   readonly directories: NodeDirectories
   /** File name suffix of segments (`axoniq.axonserver.event.events-suffix`). */
   readonly suffix: string
-  /** Absolute paths named in the node's properties, which context directories must not collide with. */
+  /** Absolute paths named in the node's properties. Context directories must not collide with these paths. */
   readonly usedPaths: readonly string[]
   /** A restore into a running cluster leaves at least this much free space. */
   readonly freeBytesMin: number

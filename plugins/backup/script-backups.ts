@@ -19,7 +19,7 @@ export interface ScriptBackupsOptions {
 
 /** A backup script's request for a list of files. */
 export interface ListRequest {
-  /** Identifies the list. A script requests each list once per run, so a repeated request marks the start of its next run. */
+  /** Identifies the file list. A script requests each list once per run, so a repeated request marks the start of its next run. */
   readonly list: string
   /** Whether the caller accepts a backup that is not current. */
   readonly allowStale: boolean
@@ -32,18 +32,18 @@ interface Session {
   readonly lists: Set<string>
 }
 
-/** How long requests share one backup. The Axon Server manual gives a script this long for all of its requests. */
+/** How long file list requests share one backup. The Axon Server manual allows a script this much time for all its requests. */
 const SAME_BACKUP_MS = 30 * 60_000
 /**
- * Scripts copy the files elsewhere and do not expect backups to pile up. Two are retained, because a script may still be copying the
- * previous one.
+ * The number of backups to retain. Scripts copy the files elsewhere and do not expect backups to pile up, but a script may still be copying
+ * the previous backup.
  */
 const KEEP = 2
 const LISTS_MAX = 100_000
 
 /**
- * Serves backup scripts that were written for Axon Server. A script lists files in several requests, which must all see the same backup.
- * Scripts only notice HTTP errors, so a backup that is not current is written but reported as an error.
+ * Serves backup scripts that were written for Axon Server. A script lists files in several requests, which must all see the same backup. A
+ * backup that is not current is still written, but the request fails, because scripts notice only HTTP errors.
  */
 export class ScriptBackups {
   #newest: Session | undefined
@@ -56,7 +56,7 @@ export class ScriptBackups {
    * `allowStale` is false.
    */
   async create(allowStale: boolean): Promise<string> {
-    // Wait for a running backup instead of joining it, because it may lack data that was acknowledged after it started.
+    // Do not join a running backup, because it may lack data that was acknowledged after it started. Wait for it, then start another.
     await this.#creation.current?.catch(() => {})
     const { report } = await this.#joinOrCreate()
     rejectGaps(report, report.gaps, allowStale)
@@ -71,8 +71,8 @@ export class ScriptBackups {
   }
 
   /**
-   * Returns a context from the backup for the current script run. Throws AXONIQ-1302 if the context is unknown, a BadRequest if this node
-   * does not store it, and AXONIQ-7000 if it is missing from the backup, or stale without `allowStale`.
+   * Returns a context from the backup for the current script run. Throws AXONIQ-1302 if the context is unknown, and a BadRequest if this
+   * node does not store it. Throws AXONIQ-7000 if the context is missing from the backup, or is stale and `allowStale` is false.
    */
   async context(name: string, request: ListRequest): Promise<{ directory: string; saved: SavedContext }> {
     const isStored = this.options.stores(name)
@@ -116,10 +116,10 @@ export class ScriptBackups {
     return this.#creation.run(() => this.#create())
   }
 
-  /** Uses `storedOnly` because a script selects its contexts itself, and `pruneExpired` because it keeps the event files it has copied. */
+  /** Sets `storedOnly` because a script chooses its own contexts, and `pruneExpired` because a script keeps its own copies of events. */
   async #create(): Promise<Session> {
     const { backups, clock } = this.options
-    // If this backup fails, later requests must not receive the files of the previous one.
+    // If this backup fails, later requests must not receive the files of the previous backup.
     this.#newest = undefined
     const folder = `controldb-backups/controldb${clock.now()}`
     const { done } = await backups.start({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })

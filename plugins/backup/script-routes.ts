@@ -5,7 +5,7 @@ import { sha256Of } from './files.js'
 import { MANIFEST_FILES } from './manifest.js'
 import type { ScriptBackups } from './script-backups.js'
 
-/** Every one of these routes may create a backup, so all of them need that permission. */
+/** All these routes require the permission to create a backup, because even the listing routes may create one. */
 const COMMON = { operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups', errors: ['AXONIQ-7000'] } as const
 const LIST = {
   ...COMMON,
@@ -40,14 +40,14 @@ type FileQuery = { readonly context: string; readonly type: string; readonly all
 
 /** Returns the backup routes of Axon Server, which existing backup scripts use. */
 export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
-  /** `route` identifies the calling route, so that each of the two can list the same backup once. */
+  /** `route` is part of the list ID, so that calling both listing routes is not mistaken for a repeated request. */
   const listFiles = async (route: string, after: number, { context, type, allowStale }: FileQuery) => {
     const { directory, saved } = await backups.context(context, {
       list: listId(route, context, type),
       allowStale
     })
     const { segments, keys } = saved
-    // The active segment, and segments rewritten by a transformation, may differ from the script's copy, so they are always listed.
+    // Always list the active segment and segments rewritten by a transformation, because they may differ from the script's copies.
     const newer = segments.filter(
       file => file.summary.segment > after || (file.summary.version ?? 0) > 0 || file === segments.at(-1)
     )
@@ -119,7 +119,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
       query: Type.Object({ allowStale: AllowStale }),
       responses: PATHS,
       async handle({ url, query: { allowStale } }) {
-        // Scripts request the log once per replication group. That selects no files, but must not count as a repeated request.
+        // Scripts request the log once per replication group. Put the group in the list ID, so these requests do not look like repeats.
         const sent = new URLSearchParams(url.split('?')[1])
         const list = listId('log', sent.get('context') ?? sent.get('targetContext'))
         const directory = await backups.directory({ list, allowStale })

@@ -16,7 +16,7 @@ export function clusterChangeMethod(
   return listMethod(path, handle, clusterWideOptions(operation))
 }
 
-/** Returns the options for a cluster-wide method. The connection's context is irrelevant to it, and may not exist yet. */
+/** Returns the options for a cluster-wide method, which ignores the connection's context. That context may not even exist yet. */
 export function clusterWideOptions(operation: Operation) {
   return { anyContext: true, operation } as const
 }

@@ -35,8 +35,8 @@ export class ContextUpdates {
 }
 
 /**
- * Tracks the contexts that one client has seen. Nothing is queued under backpressure; a slow client receives the difference once it has
- * drained.
+ * Tracks the contexts that one client has seen. Updates are not queued under backpressure. Instead, a slow client receives the net changes
+ * once its stream has drained.
  */
 class Subscriber {
   #isBehind = false
@@ -77,7 +77,7 @@ class Subscriber {
   }
 }
 
-/** Serialises each context's properties that trigger an update, by context name. A leader change does not trigger one. */
+/** Maps each context name to a JSON string of the fields whose changes trigger an update. The leader is not among these fields. */
 function describeAll(administration: Administration): ReadonlyMap<string, string> {
   const describe = ({ replicationGroup, metaData, roles }: ContextDescription) =>
     JSON.stringify([replicationGroup, metaData, roles])

@@ -92,8 +92,8 @@ function parsePeerAddress(text: string): PeerAddress {
 }
 
 /**
- * Reads the cluster template, and throws if it is invalid. Returns undefined if there is none, with a warning if the operator seems to
- * expect one.
+ * Reads the cluster template, and throws if it is invalid. Returns undefined if there is no template, and logs a warning if the
+ * configuration suggests that the operator expected a template.
  */
 async function findTemplate(formation: FormationOptions): Promise<ParsedTemplate | undefined> {
   const { settings, fs, own, wait, log } = formation

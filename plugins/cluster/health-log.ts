@@ -7,7 +7,7 @@ import {
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
 
 const POLL_MS = 1000
-/** Problems that last less than this are not logged. The thresholds exceed a normal election and a normal node restart, respectively. */
+/** Shorter problems are not logged. The `broken` delay outlasts a normal election, and the `degraded` delay a normal node restart. */
 const LOG_DELAY_MS = { broken: 3000, degraded: 10_000 }
 /** The interval at which a broken context is logged again. */
 const REPEAT_MS = 60_000
@@ -104,7 +104,7 @@ function keyOf({ kind, nodes }: Finding): string {
 
 const NAMES_MAX = 10
 
-/** Joins up to ten names for a log line, followed by the number of omitted ones. */
+/** Joins up to ten names for a log line, followed by the number of omitted names. */
 export function abbreviateNames(names: readonly string[]): string {
   const shown = names.slice(0, NAMES_MAX).join(', ')
   return names.length > NAMES_MAX ? `${shown} and ${names.length - NAMES_MAX} more` : shown

@@ -2,8 +2,8 @@ import { type Administration, type FollowerStatus, LAG_THRESHOLD_MS } from '../.
 import type { HealthCheck } from '../../src/kernel/index.js'
 
 /**
- * Creates the `raft` component of /actuator/health. It lists the leader of each replication group and context, which test harnesses wait
- * for. On a leader, it also shows the replication lag of the other members.
+ * Creates the `raft` component of /actuator/health. It lists the leader of each replication group and context, because test harnesses poll
+ * it until a leader appears. On a leader, it also shows the replication lag of the other members.
  */
 export function raftHealth(administration: Administration): HealthCheck {
   return {

@@ -5,8 +5,8 @@ import { contextBudget, fileDescriptorLimit } from '../../src/wire/index.js'
 import { abbreviateNames } from './health-log.js'
 
 /**
- * Logs a warning when a replication group changes to an even number of primaries, which tolerates no more failures than one primary fewer.
- * Only the leader of `_admin` logs it, and groups that were already even at startup are not reported.
+ * Logs a warning when a replication group changes to an even number of primaries, because 2n primaries tolerate no more failures than 2n -
+ * 1. Only the leader of `_admin` logs the warning. Groups that already had an even number at startup are not reported.
  */
 export function warnOnEvenPrimaries(administration: Administration, log: Logger): void {
   let reported = new Set(evenGroups(administration).map(({ name }) => name))

@@ -87,7 +87,7 @@ function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall)
   return store.stats.aggregateReads.measureStream(events)
 }
 
-/** Reads snapshots in batches. They are never removed, so an aggregate may have more than fit in memory. */
+/** Reads snapshots in batches. Snapshots are never removed, so an aggregate may have more of them than fit in memory. */
 async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
   const { aggregateId, initialSequence, maxSequence, maxResults } = decodeMessage(
     GetAggregateSnapshotsRequest,

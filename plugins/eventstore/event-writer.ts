@@ -1,12 +1,12 @@
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 import type { FairLimiter, LimitedTask } from './fair-limiter.js'
 
-/** Events of at least this size need a slot before they are sent. */
+/** An event of at least this size needs a slot from the `FairLimiter` before it is sent. */
 const LARGE_EVENT_BYTES = 512 * 1024
 
 /**
- * Writes the events of one stream. All streams on a connection receive a new event at the same time, so they share a limited number of
- * slots for large events.
+ * Writes the events of one stream. A new event reaches all streams on a connection at the same time. To bound memory, those streams share a
+ * limited number of slots for sending large events.
  */
 export class EventWriter implements LimitedTask {
   #slot: 'none' | 'waiting' | 'held' | 'used' = 'none'
@@ -21,7 +21,7 @@ export class EventWriter implements LimitedTask {
     return this.call.peer
   }
 
-  /** Returns whether an event of this size can be written now. If not, it must wait for `resume`. */
+  /** Returns whether an event of this size can be written now. If not, the caller must wait for `resume`. */
   hasCapacityFor(bytes: number): boolean {
     if (bytes < LARGE_EVENT_BYTES) return true
     if (this.#slot === 'none') this.#slot = this.limiter.acquire(this.caller, this) ? 'held' : 'waiting'

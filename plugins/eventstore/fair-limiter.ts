@@ -12,8 +12,8 @@ interface Queue {
 }
 
 /**
- * Limits the number of concurrent tasks per key. Callers are served round-robin, so that one with many tasks cannot starve the others. Each
- * waiting task is an open call, which bounds the queue.
+ * Limits the number of concurrent tasks per key. Callers are served round-robin, so that a caller with many tasks cannot starve other
+ * callers. The queue is bounded by the number of open calls, because each waiting task belongs to an open call.
  */
 export class FairLimiter {
   waiting = 0

@@ -11,18 +11,18 @@ export interface FlowControlOptions {
   readonly readLimits: ReadLimits
   /** Returns the memory that a request holds until its response completes, in bytes. Omit it if that is negligible. */
   readonly heldBytes?: (request: Buffer) => number
-  /** Whether the client may pause indefinitely. If so, its large events do not take a slot, since holding one would block other calls. */
+  /** Whether the client may pause indefinitely. If so, large events take no slot, because a paused client would block other calls. */
   readonly isEndless?: boolean
 }
 
-/** Either a batch of messages, or a wait for more, during which the stream holds no slot. */
+/** A batch of messages, or a promise that resolves when more are available. The stream holds no slot while it awaits the promise. */
 type Batch = readonly Buffer[] | { readonly until: Promise<void> }
 type Batches = AsyncIterator<Batch>
 type Outcome = 'sent' | 'largeFollows' | 'over'
 
 /**
  * Sends a streaming response in batches, only as fast as the client reads it. Fails the call with AXONIQ-6002 if the client reads nothing
- * for `stallTimeoutMs`. An empty batch signals that a large one follows.
+ * for `stallTimeoutMs`. An empty batch signals that the next batch contains a large event.
  */
 export class FlowControlledStream implements StreamListener {
   #cancelled = false
@@ -98,7 +98,7 @@ export class FlowControlledStream implements StreamListener {
       if (batch.done || this.#cancelled) return 'over'
       if ('until' in batch.value) idle = batch.value.until
       else if (batch.value.length === 0 && !this.options.isEndless) return 'largeFollows'
-      // Write the whole batch despite backpressure: the transport accounts for buffered messages, but nothing would account for them here.
+      // Write the whole batch despite backpressure. The transport's memory limit covers its own buffer, but not messages held here.
       else
         for (const message of batch.value)
           this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
@@ -110,7 +110,7 @@ export class FlowControlledStream implements StreamListener {
     return 'sent'
   }
 
-  /** Resumes in a later event loop tick, so that a long queue of reads does not block the loop. */
+  /** Waits for a limiter slot. Resumes in a later event loop tick, so that a long queue of reads does not block the loop. */
   #awaitSlot(): Promise<void> {
     return new Promise(resolve => {
       this.#resume = () => setImmediate(resolve)

@@ -129,7 +129,7 @@ function limitsOf(settings: Settings): AppendLimits {
   }
 }
 
-/** Returns the state store and journal paths that could collide with a context's directory if they share a parent with the events. */
+/** Returns the state store and journal paths. They could collide with a context directory if they are inside the event storage. */
 function otherStorage(settings: Settings, journal: string): string[] {
   const state = join(settings.string(`${PREFIX}.controldb-path`)!, 'state')
   const inJournal = ['identity', 'lock', 'reserve'].map(name => join(journal, name))

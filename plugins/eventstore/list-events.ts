@@ -7,7 +7,7 @@ import type { ReadLimits } from './read-limits.js'
 
 /** Memory overhead of an excluded payload type, beyond its characters. */
 const ENTRY_BYTES = 64
-/** Longer names are dropped, to bound the memory per stream. */
+/** Longer processor and component names are dropped, to bound the memory per stream. */
 const NAME_LENGTH_MAX = 256
 
 /** Serves EventStore.ListEvents. The first request opens the tracker, and any request may add permits or exclude payload types. */

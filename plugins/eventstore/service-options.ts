@@ -17,14 +17,12 @@ export interface EventServiceOptions {
   readonly interception?: Interception
 }
 
-/**
- * Maximum number of bytes added to an event before delivery: the token, snapshot flag and publication time, with their protobuf overhead.
- */
+/** Maximum bytes added to an event on delivery: the token, snapshot flag and publication time, including protobuf overhead. */
 const ADDED_BYTES_MAX = 32
 
 /**
- * Throws AXONIQ-2001 if an event would not fit in a message once the delivery fields are added, because every stream would then fail at
- * that event forever. Assumes that readers use the same message size limit as this server.
+ * Throws AXONIQ-2001 if an event would not fit in a message once the delivery fields are added. If the event were stored, every stream
+ * would fail at it forever. Assumes that readers use the same message size limit as this server.
  */
 export function checkDeliverableSize(event: Buffer, messageBytesMax: number): void {
   const bytesMax = messageBytesMax - ADDED_BYTES_MAX

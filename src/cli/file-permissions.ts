@@ -12,7 +12,7 @@ export function restrictFilePermissions(): void {
   process.umask(process.umask(OTHERS) | OTHERS)
 }
 
-/** Warns if an earlier version or a restore left the data world-accessible. Changes nothing, because other programs may rely on that. */
+/** Warns if an earlier version or a restore left the data world-accessible. Never changes permissions, as other programs may need them. */
 export function warnIfDataIsWorldReadable(directory: string, log: Logger): void {
   const isOpen = (path: string) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & OTHERS) !== 0
   if (process.platform === 'win32' || !isOpen(directory) || !isOpen(join(directory, 'state'))) return

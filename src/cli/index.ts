@@ -6,7 +6,7 @@ import { addPluginCommands } from './plugin-commands.js'
 
 export { writeBanner } from './banner.js'
 export type { NamedCommand } from './cli-command.js'
-/** @public Used by scripts/generators/command-line.mjs, which knip cannot detect. */
+/** @public Used by scripts/generators/command-line.mjs. The tag is needed because knip cannot detect that use. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
 export type {
   CheckResult,
@@ -46,7 +46,7 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
   }
 }
 
-/** Strips the options from an unknown command. Otherwise the parser would treat `-h` as a request for help and not report the command. */
+/** Strips the options from an unknown command. Otherwise, given `-h`, the parser would print help instead of rejecting the command. */
 function argumentsFor(program: Command, argv: readonly string[]): readonly string[] {
   const [name = 'help'] = argv
   const isKnown =

@@ -5,7 +5,7 @@ import type { Logger } from '../kernel/index.js'
 
 const FILE_NAME = 'AxonIQ.pid'
 
-/** The server's PID file. It exists only for scripts, so the server keeps running if it cannot be written. */
+/** The server's PID file. Only scripts use it, so a failure to write the file does not stop the server. */
 export class PidFile {
   /** The file's contents before this server overwrote it. */
   #previous: string | undefined
@@ -22,7 +22,7 @@ export class PidFile {
     return pidFile
   }
 
-  /** Removes the file, unless another server has overwritten it. Restores the previous contents if that process is still running. */
+  /** Removes the file, unless another server has overwritten it. If the previous owner is still running, restores its PID instead. */
   remove(): void {
     try {
       if (!existsSync(this.file) || readFileSync(this.file, 'utf8').trim() !== this.content) return

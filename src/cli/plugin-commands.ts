@@ -5,8 +5,8 @@ import { addCommand } from './commands/admin/index.js'
 import type { CliEnvironment } from './environment.js'
 
 /**
- * Registers the commands of third-party plugins. The configuration is read only for help or for a command that is not built in, so that a
- * broken plugin cannot affect the other commands. Throws if the requested command cannot be loaded.
+ * Registers the commands of third-party plugins. The configuration is read only for help, or if the requested command is not built in. A
+ * broken plugin therefore cannot affect the built-in commands. Throws if the requested command cannot be loaded.
  */
 export async function addPluginCommands(
   program: Command,

@@ -4,8 +4,8 @@ import type { Kernel } from '../kernel/index.js'
 const UNEXPECTED_EXIT_CODE = 70
 
 /**
- * Exits the process on an uncaught exception or unhandled rejection, because its state is then unknown. This is equivalent to a crash,
- * which loses no acknowledged data.
+ * Exits the process on an uncaught exception or unhandled rejection, because the process state is then unknown. Exiting is safe: it is
+ * equivalent to a crash, and a crash loses no acknowledged data.
  */
 export function exitOnUnexpectedErrors(kernel: Kernel): void {
   let isExiting = false

@@ -11,7 +11,7 @@ import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { describeContext, joinLines } from './output.js'
 
 const POLL_MS = 250
-/** Generous, because a backup puts the disk under load and can slow down responses. */
+/** A long timeout, because a backup puts the disk under load and can slow down responses. */
 const POLL_TIMEOUT_MS = 120_000
 const POLLS_PER_LINE = 40
 const ADVICE = 'Run the same command again to resume the backup'

@@ -22,7 +22,7 @@ export function describeContext(
   return `  ${newName}: ${lastToken < 0 ? 'no events' : `events up to token ${lastToken}`}${isStale ? ' (may be stale)' : ''}`
 }
 
-/** Returns the warnings of a backup, plus a notice if the backup is not current or if that is unknown. */
+/** Returns the warnings of a backup, plus a notice if the backup is not current or does not record whether it is current. */
 export function stalenessWarnings(manifest: Manifest): string[] {
   if (gapsOf(manifest).length > 0)
     return [

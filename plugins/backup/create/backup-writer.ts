@@ -57,7 +57,7 @@ export interface BackupWriterOptions {
   readonly progress: { writtenBytes: number; reusedBytes: number }
 }
 
-/** The node cannot supply a segment. The backup continues without that context, whereas an error in the backup directory aborts it. */
+/** The node cannot supply a segment. The backup then skips that context. Any other error, such as a failed write, aborts the backup. */
 class SourceError extends Error {}
 
 /** Writes the pinned state of a node to a backup directory. */
@@ -72,7 +72,7 @@ export class BackupWriter {
     const { fs, directory, state } = this.options
     await this.#prepare()
     await this.#findEarlier()
-    // Write the keys first: until they have been read, the state store cannot reclaim the space of old data.
+    // Write the state store keys first. Until the pinned keys have been read, the state store cannot reclaim the space of old data.
     const keys = await this.#writeKeys()
     const contexts: SavedContext[] = []
     const gaps = new Map(state.gaps.map(gap => [gap.context, gap]))
@@ -128,7 +128,7 @@ export class BackupWriter {
       await fs.createDirectory(join(directory, this.#contextDirectory(group)))
   }
 
-  /** Indexes the segment files of all earlier backups, not only of the newest, which may lack a context. */
+  /** Indexes the segment files of all earlier backups. The newest backup alone is not enough, because it may lack a context. */
   async #findEarlier(): Promise<void> {
     const { fs, directory, state } = this.options
     const { complete } = await listEarlierBackups(fs, directory, state.owner)
@@ -173,8 +173,8 @@ export class BackupWriter {
   }
 
   /**
-   * Hard-links the same segment from an earlier backup and returns its SHA-256, or undefined if that is not possible. The file is verified
-   * first, because corruption would otherwise spread to all later backups.
+   * Hard-links an identical segment from an earlier backup and returns its SHA-256. Returns undefined if no file can be linked. The file is
+   * verified first, because corruption would otherwise spread to all later backups.
    */
   async #link(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, directory, pause } = this.options
@@ -236,7 +236,7 @@ export class BackupWriter {
 
   async #findCorruption(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, clock, directory, pause } = this.options
-    // The scan reads ahead. Yielding lets it verify the previous chunk before the pause, so the throttle counts that time as backup work.
+    // The scan reads ahead. Yield first so that it verifies the previous chunk before the pause, and the throttle measures that work.
     const beforeRead = () => yieldToEventLoop(clock).then(pause)
     try {
       await verifySegment(fs, join(directory, path), { ...summary, beforeRead })
@@ -260,7 +260,7 @@ export class BackupWriter {
     return sha256
   }
 
-  /** Removes the leftovers of an interrupted run, that is, everything but `paths`, and fsyncs the directory. */
+  /** Removes everything in the subdirectory except `paths`, and fsyncs it. Other files are leftovers of an interrupted run. */
   async #keepOnly(subdirectory: string, paths: readonly string[]): Promise<void> {
     const { fs, directory } = this.options
     const absolute = join(directory, subdirectory)

@@ -4,7 +4,6 @@ import { hasSymbolicLink, removeTree, replaceFile, TEMPORARY_SUFFIX } from '../f
 import { CONTEXTS_DIRECTORY, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
 
-/** A complete backup on disk. */
 export interface Backup {
   readonly directory: string
   readonly manifest: Manifest
@@ -18,8 +17,8 @@ export interface EarlierBackups {
 }
 
 /**
- * Lists the backups of `owner` that are siblings of `directory`, which must be a real path. Skips symbolic links and directories that
- * cannot be read as backups.
+ * Lists the backups of `owner` that are siblings of `directory`. `directory` must contain no symbolic links. Siblings that are symbolic
+ * links or cannot be read as backups are skipped.
  */
 export async function listEarlierBackups(
   fs: FileSystem,

@@ -15,7 +15,7 @@ export interface NodeState {
     number,
     { readonly name: string; readonly directory: string; readonly readers: readonly string[] }
   >
-  /** At most one gap per context of the cluster, including `_admin`. */
+  /** The contexts, including `_admin`, whose data is missing or may be stale. Each context has at most one entry. */
   readonly gaps: readonly Gap[]
 }
 
@@ -31,13 +31,13 @@ type ReadIndexes = Map<number, number | undefined>
 const READERS_MAX = 100
 const ATTEMPTS_MAX = 6
 const RETRY_MS = 400
-/** Two, because a checkpoint that is already running may have started before the barriers passed. */
+/** Two checkpoints may be needed, because the first may have started before the read barriers passed. */
 const CHECKPOINTS_MAX = 2
 
 /**
- * Takes a checkpoint and pins it for reading. A group is current only if the checkpoint includes a read index that a quorum confirmed after
- * this call (Raft dissertation §6.4). Any other group is recorded as a gap but still saved if possible, because a degraded cluster needs
- * its backup most. Throws AXONIQ-7000 if the node is not in a cluster.
+ * Takes a checkpoint and pins it for reading. Throws AXONIQ-7000 if the node is not in a cluster. A group is current only if the checkpoint
+ * covers a read index that a quorum confirmed after this call began (Raft dissertation §6.4). A group that is not current is recorded as a
+ * gap. It is still saved if possible, because a backup matters most when the cluster is degraded.
  */
 export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<NodeState> {
   const { eventStore, clock } = options
@@ -54,7 +54,7 @@ export async function pinNodeState(options: NodeStateOptions, signal: AbortSigna
   }
 }
 
-/** Runs a read barrier in each open group that has not had one yet. */
+/** Runs a read barrier in each open group that is not yet in `indexes`, and records the resulting read index. */
 async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexes: ReadIndexes) {
   const groups = [ADMIN_GROUP, ...eventStore.stores().map(({ options }) => options.group)]
   const barriers = groups
@@ -68,8 +68,8 @@ async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexe
 }
 
 /**
- * Writes checkpoints until they cover all read indexes, up to `CHECKPOINTS_MAX`. A group without a read index never counts as covered, so
- * it is saved with everything it has applied.
+ * Writes checkpoints until they cover all read indexes, at most `CHECKPOINTS_MAX` times. A group without a read index is never considered
+ * covered. That forces a new checkpoint, which saves everything that the group has applied.
  */
 async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexes): Promise<void> {
   const isReached = ([group, index = Number.POSITIVE_INFINITY]: [number, number | undefined]) =>
@@ -77,9 +77,7 @@ async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexe
   for (let i = 0; i < CHECKPOINTS_MAX && ![...indexes].every(isReached); i++) await checkpointer.run()
 }
 
-/**
- * Pins the newest checkpoint. `mayImprove` says that a retry may close a gap, because a context is being opened or a checkpoint is delayed.
- */
+/** Pins the newest checkpoint. `mayImprove` is true if a retry may close a gap caused by an opening context or a late checkpoint. */
 function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
   const saved = admin && new BackedUpMetadata(admin)

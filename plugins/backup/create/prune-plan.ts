@@ -19,9 +19,9 @@ export interface ReplicaChecks {
 }
 
 export interface PrunePolicy {
-  /** Number of most recent backups that are always retained, including the new one. */
+  /** Number of most recent backups that are always retained, including the new backup. */
   readonly keep: number
-  /** Whether a backup may be removed even if it is the last one with events that retention has deleted. */
+  /** Whether a backup may be removed even if it holds the last copy of events that retention has deleted. */
   readonly pruneExpired?: boolean | undefined
 }
 
@@ -32,9 +32,9 @@ export interface PrunePlan {
 }
 
 /**
- * Decides which backups beyond `keep` can be removed: only those whose content is intact in backups that remain. `backups` starts with the
- * new backup, followed by the others, newest first. Candidates are evaluated oldest first, so the newest of several equivalent backups is
- * retained.
+ * Decides which backups beyond `keep` can be removed. A backup is removable only if the remaining backups hold all its content intact.
+ * `backups` is ordered newest first, starting with the new backup. Candidates are evaluated oldest first, so the newest of several
+ * equivalent backups is retained.
  */
 export async function planPruning(
   backups: readonly Backup[],
@@ -64,7 +64,7 @@ export async function planPruning(
   return { remove, retained }
 }
 
-/** Describes the data that only `replica` holds. Returns undefined if the witnesses have all of its events and a state at least as new. */
+/** Describes the data that only `replica` holds. Returns undefined if other backups have all its events and a state at least as new. */
 async function uniqueContent(
   replica: SavedReplica,
   witnesses: readonly SavedReplica[],
@@ -115,7 +115,7 @@ function replicaOf({ directory, manifest }: Backup, group: number): SavedReplica
   return context && { directory, context }
 }
 
-/** Returns the token ranges of a group that are in `removed` but not intact in any of `remaining`, in ascending order. */
+/** Returns a group's token ranges that exist in the `removed` backups but are intact in no `remaining` backup, in ascending order. */
 export async function lostTokens(
   group: number,
   removed: readonly Backup[],

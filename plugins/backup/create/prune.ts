@@ -20,7 +20,7 @@ export type PruneResult = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
 
 const REASONS_MAX = 5
 
-/** Removes the siblings of a new backup that exceed `keep` or were interrupted, unless they hold data that no other backup has. */
+/** Removes sibling backups that exceed `keep` or were interrupted. A backup is retained if it holds data that no other backup has. */
 export async function prune(
   fs: FileSystem,
   created: Backup,
@@ -52,7 +52,7 @@ export async function prune(
   return { removed, kept: retained, warnings }
 }
 
-/** Returns the reasons to retain an interrupted backup. It cannot be restored, but its event files may be all that is left of a context. */
+/** Returns the reasons to retain an interrupted backup. It is not restorable, but may hold the last copy of a context's event files. */
 async function evaluateInterrupted(
   fs: FileSystem,
   directory: string,
@@ -97,7 +97,7 @@ async function describeExpired(
 class FileReplicaChecks implements ReplicaChecks {
   readonly #isIntact: Map<SavedContext, boolean>
 
-  /** The new backup, `created`, counts as intact because its files have just been verified. */
+  /** The new backup, `created`, is assumed to be intact, because its files have just been verified. */
   constructor(
     private readonly fs: FileSystem,
     created: Backup,
@@ -115,8 +115,8 @@ class FileReplicaChecks implements ReplicaChecks {
   }
 
   /**
-   * Compares the segments that start at the same token. If a transformation has rewritten one of them, only their transaction metadata can
-   * be compared.
+   * Compares each pair of segments that start at the same token. If a transformation has rewritten one segment of a pair, only the
+   * transaction metadata can be compared.
    */
   async haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean> {
     const counterparts = new Map(b.context.segments.map(file => [file.summary.segment, file]))
@@ -139,8 +139,8 @@ class FileReplicaChecks implements ReplicaChecks {
   }
 
   /**
-   * Hashes what transformations never change: the log position of each transaction, and which events were accepted as lost. Returns
-   * undefined if the file cannot be read.
+   * Hashes the data that transformations never change: the log position of each transaction, and the tokens of placeholders for lost
+   * events. Returns undefined if the file cannot be read.
    */
   async #transactionDigest(
     directory: string,
@@ -163,7 +163,7 @@ class FileReplicaChecks implements ReplicaChecks {
     return hash.digest('hex')
   }
 
-  /** Segments are append-only, so an earlier state of a segment is a prefix of every later one. */
+  /** Returns whether `longer` starts with the bytes of `shorter`. Segments are append-only, so this holds for copies of one segment. */
   async #isPrefix(shorter: SegmentFile, longer: SegmentFile, directory: string): Promise<boolean> {
     if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
     const chunks = throttled(readChunks(this.fs, join(directory, longer.path), shorter.bytes), this.pause)

@@ -16,7 +16,7 @@ const PAUSE_MS_MAX = 2000
 /** Event loop utilization at which a node counts as fully busy. It is well below 1 because requests also wait for disk and network. */
 const BUSY_UTILIZATION = 0.4
 
-/** Returns a `Pause` that limits a backup to `timePercent` of the time on a busy node, and barely slows it on an idle one. */
+/** Returns a hook that limits a backup to `timePercent` of the time on a busy node, and barely slows the backup on an idle node. */
 export function throttle(options: ThrottleOptions, signal: AbortSignal): ThrottleHook {
   const { timePercent, clock, measureUtilization } = options
   let load = 1

@@ -60,7 +60,7 @@ const CHANGE = {
   errors: ['AXONIQ-1302', 'AXONIQ-2304', ...CHANGE_ERRORS]
 } as const
 const CHANGE_CONTEXT = { ...CHANGE, params: Type.Object({ context: ContextParameter }) }
-/** The members of a context are those of its replication group, so these routes change the group. */
+/** A context has the same members as its replication group, so these routes change the group. */
 const CHANGE_MEMBER = {
   ...CHANGE,
   path: '/v1/context/:context/:node',
@@ -221,7 +221,7 @@ export function contextRoutes(
   ]
 }
 
-/** Axon Server honors properties such as `event.segment-size`, so an operator who sets one must be told that it has no effect here. */
+/** Lists the ignored properties. Axon Server honors properties such as `event.segment-size`, so operators expect them to take effect. */
 function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}): string {
   const keys = ignoredProperties(properties)
   return keys.length === 0

@@ -103,7 +103,7 @@ async function* sourceFromSnapshot(
   const last = await store.feature(keyedSnapshotFeature).last(readSnapshotRequest(request).key)
   if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
   const from = last === undefined ? 0 : Number(last.sequence) + 1
-  // Reading the snapshot has already passed a read barrier.
+  // No read barrier is needed here, because the snapshot read above has already passed one.
   const head = store.lastToken() + 1
   for await (const events of reads.source({ from, criteria }, head, call))
     yield encodeSequenced(events, SnapshottedField.event)

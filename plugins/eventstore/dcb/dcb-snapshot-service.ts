@@ -42,7 +42,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
 
 async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
   const { key, second: from, third: to } = readSnapshotRequest(request)
-  // Yield one snapshot at a time, because each response repeats the key.
+  // Yield one snapshot at a time to bound memory, because each response contains a copy of the key.
   for await (const snapshots of store.feature(keyedSnapshotFeature).list(key, from, to))
     for (const snapshot of snapshots) yield [encodeSnapshotResponse(key, snapshot)]
 }

@@ -14,7 +14,7 @@ import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
-/** The condition and the retry marker may each arrive in a message that has no events. */
+/** An append may have two messages without events: one for the condition and one for the retry marker. */
 const EXTRA_MESSAGES_MAX = 2
 /** Maximum protobuf overhead per event or condition within a message. */
 const FIELD_BYTES_MAX = 8

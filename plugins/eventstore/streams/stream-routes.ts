@@ -36,13 +36,13 @@ const CHANGE = {
   responses: { 200: { description: 'The change was stored' } }
 } as const
 
-/** Returns the HTTP routes for managing persistent streams. There is no route to create one, because only applications do that. */
+/** Returns the HTTP routes for managing persistent streams. No route creates a stream, because only applications create streams. */
 export function streamRoutes(calls: LocalCalls): HttpRoute[] {
   const call = async (method: string, message: Buffer, caller: LocalCaller) => {
     const responses: Buffer[] = []
     for await (const response of calls.call(`${SERVICE}/${method}`, [message], caller))
       responses.push(response)
-    // A cancelled call ends without an error, just like a complete one, so check for cancellation explicitly.
+    // A cancelled call ends without an error, just like a successful call, so check for cancellation explicitly.
     caller.signal.throwIfAborted()
     return responses
   }

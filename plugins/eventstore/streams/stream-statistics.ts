@@ -44,14 +44,14 @@ export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measur
   }
 }
 
-/** Nodes exchange these statistics every second, so their size is bounded. */
+/** Limits on the size of the statistics, which nodes exchange every second. */
 const STREAMS_MAX = 500
 const SEGMENTS_MAX = 2000
 const TEXT_LENGTH_MAX = 300
 
 /**
- * Summarizes the persistent streams of the contexts that this node leads. Segment details are omitted after 2,000 segments, and streams
- * after 500.
+ * Summarizes the persistent streams of the contexts that this node leads. Lists at most 500 streams, and the details of at most 2,000
+ * segments.
  */
 export function streamStatistics(stores: readonly ContextStore[]): PersistentStreamSummary[] {
   const streams: PersistentStreamSummary[] = []

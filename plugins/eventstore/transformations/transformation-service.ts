@@ -40,7 +40,7 @@ export function transformationService(eventStore: EventStore, options: Transform
   const preparing = { place: 'leader', operation: 'PREPARE_TRANSFORMATION' } as const
   const streams = new Set<ChangeStream>()
   return {
-    // The Java connector leaves its streams open after it has finished with them.
+    // Fail the remaining streams at shutdown, because the Java connector leaves its streams open after it has finished with them.
     drain() {
       for (const stream of streams)
         stream.fail(
@@ -74,7 +74,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         ...preparing,
         kind: 'bidiStream',
         path: `${SERVICE}/TransformEvents`,
-        // Completing with OK would tell the client that all of its requests were stored.
+        // Fail the call if its route changes. Completing it with OK would tell the client that all its requests were stored.
         isEndless: true,
         open: call =>
           new ChangeStream(call, {

@@ -53,7 +53,6 @@ function splitArguments(args: readonly string[]): Record<'properties' | 'others'
   return { properties: args.filter(isProperty), others: args.filter(arg => !isProperty(arg)) }
 }
 
-/** Returns the error message for an argument that is not a property. */
 function unexpectedArgumentMessage(command: string, argument: string): string {
   return `error: unexpected argument ${argument} for myelin ${command}. Specify properties as --name=value.\n`
 }

@@ -45,7 +45,7 @@ const MISSING_NODE_WARNINGS = {
   [MISSING_NODE_HEADERS.older]: 'runs an older release, so its data may be incomplete'
 }
 
-/** An HTTP error response. Also used for local failures whose exit code must be an HTTP status. */
+/** An HTTP error response. Also thrown for a local failure that must exit with an HTTP status as its exit code. */
 export class HttpStatusError extends Error {
   constructor(
     message: string,

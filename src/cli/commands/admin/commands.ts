@@ -72,7 +72,7 @@ export const ADMIN_COMMANDS = Object.entries(GROUPS).flatMap(([group, commands])
   commands.map(command => ({ group, options: [], example: command.name, ...command }))
 )
 
-/** The options of every admin command. If a command uses the same short flag for something else, only the long form is available. */
+/** The options shared by all admin commands. If a command has its own use for a short flag, the shared option keeps only its long form. */
 export const COMMON_OPTIONS: readonly OptionDefinition[] = [
   {
     flags: '-S, --server <url>',

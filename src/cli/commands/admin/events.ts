@@ -6,7 +6,7 @@ import { bySortValues, parseRow, type SearchRow, SearchTable } from './search-ta
 
 /** The server's default row limit (`axoniq.axonserver.query.limit`). */
 const DEFAULT_LIMIT = 200
-/** Higher than the number of rows that the server buffers, so that the limit never evicts a row before it has been sent. */
+/** The row limit for `--follow`. It exceeds the server's row buffer, so that the limit never evicts a row before the row is sent. */
 const FOLLOW_LIMIT = 20_000
 const REOPEN_DELAY_MS = 500
 const QUOTED = /"(\\"|[^"])*"|'(\\'|[^'])*'/g
@@ -86,7 +86,7 @@ async function* search(
   }
 }
 
-/** Yields rows as they arrive. If `isCollecting`, first buffers the rows for stored events and yields them sorted once they are final. */
+/** Yields rows as they arrive. With `isCollecting`, the rows for stored events are first buffered until `done`, and yielded sorted. */
 async function* printable(
   changes: AsyncIterable<SearchRow | 'done'>,
   isCollecting: boolean

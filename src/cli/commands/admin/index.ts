@@ -15,7 +15,7 @@ export const registerAdminCommands: CommandRegistrar = (program, environment, fi
     addCommand(program, command, environment, finish)
 }
 
-/** Rewrites `-prop` and `-h=node-1` for the parser, which supports only single-letter short options and would include `=` in the value. */
+/** Rewrites `-prop` and `-h=node-1`. The parser supports only single-letter short options, and would treat `=` as part of the value. */
 export function normalizeAdminArguments(argv: readonly string[]): readonly string[] {
   if (!ADMIN_COMMANDS.some(({ name }) => name === argv[0])) return argv
   return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
@@ -117,7 +117,7 @@ function toOption({ flags, description, variable, isRequired = false }: OptionDe
   return variable === undefined ? option : option.env(variable)
 }
 
-/** Returns the option values by long name. The parser treats `--no-contexts` as `--contexts=false`; here it is a flag in its own right. */
+/** Returns the option values by long name. Reports `--no-contexts` as its own flag, whereas the parser makes it `--contexts=false`. */
 function byLongName(subcommand: Command): Readonly<Record<string, unknown>> {
   const value = (option: Option) => {
     const parsed: unknown = subcommand.getOptionValue(option.attributeName())

@@ -4,8 +4,8 @@ import { Writable } from 'node:stream'
 const ATTEMPTS_MAX = 5
 
 /**
- * Prompts for a password and its confirmation until they match, without echoing them. A script may pipe the password in just once. Prompt
- * libraries such as `@inquirer/password` fail on piped input.
+ * Prompts for a password and its confirmation until they match, without echoing them. Piped input may omit the confirmation. This is
+ * hand-written because prompt libraries such as `@inquirer/password` fail on piped input.
  */
 export async function promptForPassword(): Promise<string> {
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() })

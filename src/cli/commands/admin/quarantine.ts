@@ -60,7 +60,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
   }
 ]
 
-/** Returns the options for the suggested command. Only admin nodes can create contexts, and by default only they become members. */
+/** Returns the options for the suggested `register-context`. Only admin nodes accept it, and a non-admin member must be named with -n. */
 function targetOptions({ node, adminNode }: RestoredEntry, server: string): string {
   if (adminNode === undefined) return `-S ${server}`
   const { protocol, pathname } = new URL(server)

@@ -6,7 +6,7 @@ import { promptForName, YES_OPTION } from './confirm-name.js'
 import { queryString } from './members.js'
 import { fittedTable } from './table.js'
 
-/** Timeout for the preview, for which the node queries all other nodes. */
+/** Timeout for the preview. It is long because the node queries all other nodes. */
 const PREVIEW_MS_MAX = 30_000
 
 export const quorumRecovery: AdminCommand = {

@@ -21,7 +21,7 @@ const EVENT_HEADINGS = new Map(
     payloadData: 'Payload'
   })
 )
-/** The column sequence that identifies rows as whole events. */
+/** A row is a whole event, rather than a projection, if its column names contain this sequence. */
 const WHOLE_EVENT = 'aggregateType,payloadType,payloadRevision,payloadData,timestamp,metaData'
 const CELL_LENGTH_MAX = 200
 
