@@ -23,6 +23,8 @@ t.test(
       /names a different node or cluster/
     )
     t.same(quorumRecovery.records, [])
+    const empty = (await nodes.start('empty')).cluster.quorumRecovery
+    await t.rejects(empty.preview({}), /this node is not in a cluster/)
   }
 )
 
@@ -348,6 +350,7 @@ t.test('a change that a leader accepted just before it lost its quorum has an un
     code: 'AXONIQ-10003',
     message: /outcome of the change is unknown.*b is not connected/
   })
+  await eventually(() => assert.rejects(a.cluster.quorumRecovery.preview(ORDERS), /_admin has no quorum/))
   t.match((await previewOf(a, {})).warnings.join(), /still have a quorum.*: default, orders and stock/)
 })
 
