@@ -75,6 +75,6 @@ export {
   Interceptor,
   type Payload
 } from './wire/intercept/interceptor.js'
-export type { CommandHead, QueryRequestHead } from './wire/scan/request-scan.js'
+export type { ScannedCommand, ScannedQuery } from './wire/scan/request-scan.js'
 export { ServerError } from './wire/server-error.js'
 export { type PortTls, Tls, type TlsPort } from './wire/tls.js'

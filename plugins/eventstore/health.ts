@@ -13,7 +13,7 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
         details[`${store.name}.lastSnapshot`] = store.feature(snapshotFeature).count - 1
         details[`${store.name}.waitingEventTransactions`] = store.stats.appends.active
         details[`${store.name}.waitingSnapshotTransactions`] = store.stats.snapshotAppends.active
-        const ahead = store.readersAhead.list()
+        const ahead = store.outOfRangeReaders.list()
         if (ahead.length > 0) details[`${store.name}.readersBeyondEnd`] = ahead
         if (store.corruption !== undefined) corruptions.set(store.name, store.corruption)
       }

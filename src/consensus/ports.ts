@@ -101,8 +101,8 @@ export interface StateMachine {
   endBatch(): Promise<void> | undefined
   /** Called whenever the leader changes, with whether this node is now the leader. */
   leaderChanged?(isLeader: boolean): void
-  /** Whether this node is rejecting proposals because its disk is nearly full. If so, leadership should move to another member. */
-  readonly isLowOnDiskSpace?: boolean
+  /** Whether this node cannot store new entries, for example on a nearly full disk. If so, leadership should move to another member. */
+  readonly cannotWrite?: boolean
   /**
    * Whether to fsync the commit index before applying an entry, so that a restart can replay the entry without a leader. This costs an
    * extra fsync per batch. Otherwise, a crash may roll the state back to its last checkpoint until a leader makes contact.

@@ -52,8 +52,8 @@ export { checkPort } from './port-check.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   checkEvents,
-  type EventHead,
   EventScanner,
+  type ScannedEvent,
   scanEvent,
   scanEventPayloadType,
   scanReadFromLeader
@@ -62,8 +62,8 @@ export { encodeEventSignal } from './scan/event-signal.js'
 export { FieldReader, readEmbeddedMessage } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
-  type CommandHead,
-  type QueryRequestHead,
+  type ScannedCommand,
+  type ScannedQuery,
   scanCommand,
   scanQueryRequest,
   scanRequestMetaData

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { agreedOffset, describeClocks, hasJumped } from '../../src/cluster/tiering/clock-quorum.js'
-import { type DeletionFacts, planDeletion } from '../../src/cluster/tiering/deletion-plan.js'
+import { type DeletionPlanInput, planDeletion } from '../../src/cluster/tiering/deletion-plan.js'
 
 const HOUR = 3_600_000
 const DAY = 24 * HOUR
@@ -46,7 +46,7 @@ t.test(
   async t => {
     const time = { earliestMs: NOW, latestMs: NOW + 10, steadyMs: HOUR, hasJumped: false }
     const mark = (token: number, ageMs: number) => ({ token, atMs: NOW - ageMs })
-    const expired: DeletionFacts = {
+    const expired: DeletionPlanInput = {
       retentionMs: 40 * DAY,
       policyAgeMs: HOUR,
       time,
@@ -60,7 +60,7 @@ t.test(
     const [wait, seal, deletes] = [{ kind: 'wait' }, { kind: 'seal' }, { kind: 'delete', before: 10 }]
     const suspend = (reason: RegExp) => ({ kind: 'suspend', reason })
     const never = Number.POSITIVE_INFINITY
-    const cases: [string, Partial<DeletionFacts>, object][] = [
+    const cases: [string, Partial<DeletionPlanInput>, object][] = [
       ['expired', {}, deletes],
       ['expired only according to the fastest clock', { oldestMark: mark(10, 40 * DAY - 1) }, wait],
       ['no watermark', { oldestMark: undefined }, wait],

@@ -8,7 +8,7 @@ import {
   type ChangeProgress,
   type ChangeStall,
   detectStall,
-  type PendingChangeFacts,
+  type PendingChangeState,
   trackProgress
 } from './change-progress.js'
 import { type MembershipStep, nextStepRetaining } from './next-step.js'
@@ -139,7 +139,7 @@ export class MembershipReconciler {
     return { step: nextStepRetaining(needed, metadata.membersOf(context), { sinceMs, ...status }), needed }
   }
 
-  #watch(change: PendingChange, facts: PendingChangeFacts): void {
+  #watch(change: PendingChange, facts: PendingChangeState): void {
     const nowMs = this.options.clock.monotonicMs()
     change.progress = trackProgress(change.progress, facts, nowMs)
     const stall = detectStall(facts, nowMs - change.progress.atMs)

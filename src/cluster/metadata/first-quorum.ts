@@ -3,7 +3,7 @@ import type { ClusterMetadata } from './cluster-metadata.js'
 import type { ContextRecord } from './records.js'
 
 /** What the connected nodes report about a context's progress towards its first election. */
-export interface FirstElectionFacts {
+export interface FirstElectionState {
   /** Whether any replica has an entry from an elected leader. */
   readonly hasHadLeader: boolean
   /** The nodes on which a replica is running. */
@@ -18,7 +18,7 @@ export interface FirstElectionFacts {
 export function findContextWithoutFirstQuorum(
   before: ClusterMetadata,
   after: ClusterMetadata,
-  factsOf: (context: ContextRecord) => FirstElectionFacts
+  factsOf: (context: ContextRecord) => FirstElectionState
 ): { readonly context: string; readonly needed: readonly string[] } | undefined {
   for (const context of after.contexts) {
     const voters = (context.founders ?? []).filter(({ role }) => role === 'PRIMARY')

@@ -7,20 +7,20 @@ import { ADMIN_GROUP } from '../metadata/names.js'
 import { initialMembership, memberIdAt } from '../metadata/positions.js'
 import { type ContextRecord, peerAddress } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
+import {
+  desiredMember,
+  type KnownContext,
+  observeReplica,
+  type ReplicaSources,
+  type TrackedReplica
+} from './observe-replica.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
 import { planReplica, type ReplicaAction } from './plan.js'
 import type { PreservedStoreVerifier } from './preserved/store-verifier.js'
 import { isMemberRemoved } from './removal-checker.js'
-import {
-  collectReplicaFacts,
-  desiredMember,
-  type KnownContext,
-  type ReplicaFactSources,
-  type TrackedReplica
-} from './replica-facts.js'
 import { UnclaimedDirectories } from './unclaimed-directories.js'
 
-export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaFactSources, 'isFenced'> {
+export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaSources, 'isFenced'> {
   /** Returns this node's name in the metadata. Undefined if the node has no record, or has lost its journal and awaits a new id. */
   readonly ownName: () => string | undefined
   readonly orphans: OrphanedReplicas
@@ -224,10 +224,10 @@ export class LocalReplicas {
   }
 
   #plan(id: number): ReplicaAction {
-    return planReplica(...collectReplicaFacts(id, this.#replicas.get(id), this.#sources()))
+    return planReplica(...observeReplica(id, this.#replicas.get(id), this.#sources()))
   }
 
-  #sources(): ReplicaFactSources {
+  #sources(): ReplicaSources {
     const { metadata, orphans, eventStore, isFenced } = this.options
     const ownName = this.options.ownName()
     const node = this.#isLeaving ? 'removed' : ownName === undefined ? 'unknown' : 'member'

@@ -19,7 +19,7 @@ export interface DesiredReplica {
 }
 
 /** The actual state of one context on this node. */
-export interface LocalReplicaFacts {
+export interface LocalReplicaState {
   /**
    * `orphaned`: the replica is closed, and the journal with its votes is lost. It must never run under its member id again.
    * `removing`: the removal of the replica has started.
@@ -77,7 +77,7 @@ const KEEP: ReplicaAction = { kind: 'keep' }
  * Returns the next step for one context on this node (ADR 25). Events are erased only if an operator has deleted the context. A replica
  * that is removed for any other reason is preserved or quarantined. When in doubt, the plan is `keep`.
  */
-export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | undefined): ReplicaAction {
+export function planReplica(desired: DesiredReplica, local: LocalReplicaState | undefined): ReplicaAction {
   const canCreate = desired.node === 'member' && desired.member !== undefined && !desired.isMemberFenced
   if (local === undefined) return canCreate ? { kind: 'create' } : KEEP
   if (desired.context === 'deleted' || desired.node === 'removed') return planRemoval(desired, local)
@@ -100,14 +100,14 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | 
 }
 
 /** Plans for a closed replica. A failed replica may never open again, so it is removed unopened if its group has already removed it. */
-function planClosed(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
+function planClosed(desired: DesiredReplica, local: LocalReplicaState): ReplicaAction {
   if (!local.hasFailed) return { kind: 'open' }
   const ifOpen = planReplica(desired, { ...local, state: 'open', hasFailed: false })
   return ifOpen.kind === 'quarantine' || ifOpen.kind === 'preserve' ? ifOpen : { kind: 'open' }
 }
 
 /** Plans for a replica whose member id is no longer desired. */
-function planDeparture(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
+function planDeparture(desired: DesiredReplica, local: LocalReplicaState): ReplicaAction {
   const hasNewId = local.state === 'orphaned' && desired.member !== undefined
   if (hasNewId && local.isOnlyReplica) return { kind: 'openAlone' }
   if (!desired.hasOtherReplicas) return KEEP
@@ -118,7 +118,7 @@ function planDeparture(desired: DesiredReplica, local: LocalReplicaFacts): Repli
   return local.state === 'orphaned' && !desired.isSettled ? KEEP : planRemoval(desired, local)
 }
 
-function planRemoval(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
+function planRemoval(desired: DesiredReplica, local: LocalReplicaState): ReplicaAction {
   const isErased = desired.context === 'deleted' && !desired.isPreserved
   if (!local.hasDirectory) {
     const needsState = !isErased && local.state !== 'removing' && desired.node !== 'removed'

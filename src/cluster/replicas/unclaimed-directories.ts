@@ -1,7 +1,7 @@
 import type { EventStore } from '../../eventstore/index.js'
 import { type Clock, DelayedTask, reasonOf } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { KnownContext } from './replica-facts.js'
+import type { KnownContext } from './observe-replica.js'
 
 export interface UnclaimedDirectoriesOptions {
   readonly eventStore: Pick<EventStore, 'directories'>

@@ -2,7 +2,7 @@ import { BOOTSTRAP_TERM, type GroupStatus } from '../../consensus/index.js'
 import { DelayedTask, type Timer } from '../../kernel/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
-import type { FirstElectionFacts } from '../metadata/first-quorum.js'
+import type { FirstElectionState } from '../metadata/first-quorum.js'
 import {
   ClusterRpc,
   type ContextFailure,
@@ -82,7 +82,7 @@ export class NodeReports {
   }
 
   /** Returns which nodes run a group and whether it has ever had a leader, according to the connected nodes. */
-  firstElectionFacts(group: number): FirstElectionFacts {
+  firstElectionFacts(group: number): FirstElectionState {
     const { node, consensus } = this.options
     const own = consensus.status(group) && createGroupReport(group, this.options)
     const members = [

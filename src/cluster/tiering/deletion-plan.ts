@@ -8,7 +8,7 @@ const STABILITY_WINDOW_MS_MAX = 60 * 60_000
 const SEALS_PER_RETENTION_TIME = 4
 
 /** The input of `planDeletion`: one replica's view of its context. */
-export interface DeletionFacts {
+export interface DeletionPlanInput {
   /** The retention time, or Infinity if the context never deletes events. */
   readonly retentionMs: number
   /** How long ago this node first observed the current retention time, measured on its monotonic clock. */
@@ -46,7 +46,7 @@ export function stabilityWindowMs(retentionMs: number): number {
 }
 
 /** Returns the next step of deletion by age (ADR 29). Age is measured by watermarks, never by the timestamps in events or records. */
-export function planDeletion(facts: DeletionFacts): DeletionStep {
+export function planDeletion(facts: DeletionPlanInput): DeletionStep {
   const { retentionMs, time, oldestMark } = facts
   if ('disagreement' in time)
     return suspend(
@@ -71,7 +71,7 @@ export function planDeletion(facts: DeletionFacts): DeletionStep {
 }
 
 function dueMarking(
-  { retentionMs, nextToken, activeSegment, markedBefore, lastSeal }: DeletionFacts,
+  { retentionMs, nextToken, activeSegment, markedBefore, lastSeal }: DeletionPlanInput,
   nowMs: number
 ): DeletionStep | undefined {
   // Use the absolute difference, so that a seal dated in the future does not block later ones.

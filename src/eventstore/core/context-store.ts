@@ -25,7 +25,7 @@ export class ContextStore implements ApiServices {
   readonly options: ContextOptions
   readonly stats: ContextStats
   readonly searchScheduler: SearchScheduler
-  readonly readersAhead: OutOfRangeDetector = new OutOfRangeDetector(this)
+  readonly outOfRangeReaders: OutOfRangeDetector = new OutOfRangeDetector(this)
   readonly #trackers = new Set<EventTracker>()
   /** Open event streams that belong to features. */
   readonly #otherReaders = new Set<EventReader>()
@@ -89,7 +89,7 @@ export class ContextStore implements ApiServices {
 
   addReader(reader: EventReader, fromToken: number): () => void {
     this.#otherReaders.add(reader)
-    void this.readersAhead.check(reader, fromToken)
+    void this.outOfRangeReaders.check(reader, fromToken)
     return () => this.#otherReaders.delete(reader)
   }
 
@@ -136,7 +136,7 @@ export class ContextStore implements ApiServices {
       this.#trackers.delete(tracker)
     )
     this.#trackers.add(tracker)
-    void this.readersAhead.check(tracker, start)
+    void this.outOfRangeReaders.check(tracker, start)
     if (this.#state.isBeingReplaced) tracker.hold()
     else if (start < this.state.segments.nextToken) void this.#startWhenCurrent(tracker)
     // The client opened its call before `endStreams`, but the call's first request has only just arrived.

@@ -110,8 +110,8 @@ export class RunningContext implements StateMachine {
     return this.store.state
   }
 
-  /** When true, a leader transfers its leadership. Also true while corruption blocks the next entry, so that the leader steps down too. */
-  get isLowOnDiskSpace(): boolean {
+  /** True while the disk is nearly full, or corruption blocks the next entry. A leader then transfers its leadership. */
+  get cannotWrite(): boolean {
     return this.#writeRefusal !== undefined || this.#awaitsRepair
   }
 

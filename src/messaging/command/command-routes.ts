@@ -1,4 +1,4 @@
-import { type CommandHead, scanRequestMetaData } from '../../wire/index.js'
+import { type ScannedCommand, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { HashRing } from '../routing/consistent-hash.js'
 import { preferredByTags } from '../routing/tag-preference.js'
@@ -54,7 +54,7 @@ export class CommandRoutes {
   }
 
   /** Selects the handler for a command, or returns undefined if there is none. */
-  select(head: CommandHead, command: Buffer): CommandHandler | undefined {
+  select(head: ScannedCommand, command: Buffer): CommandHandler | undefined {
     const route = this.#routes.get(head.name)
     if (route === undefined) return undefined
     if (route.handlers.length === 1) return route.handlers[0]

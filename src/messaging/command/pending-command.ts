@@ -1,4 +1,4 @@
-import type { CommandHead } from '../../wire/index.js'
+import type { ScannedCommand } from '../../wire/index.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
 import type { Failure } from '../handlers/error-response.js'
 import type { Handler } from '../handlers/handler.js'
@@ -35,7 +35,7 @@ export class PendingCommand {
   isAbandoned = false
 
   constructor(
-    readonly head: CommandHead,
+    readonly head: ScannedCommand,
     /** The encoded `Command`; empty after delivery. */
     public command: Buffer,
     readonly caller: CommandCaller,

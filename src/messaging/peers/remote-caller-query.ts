@@ -1,4 +1,4 @@
-import type { QueryRequestHead } from '../../wire/index.js'
+import type { ScannedQuery } from '../../wire/index.js'
 import { type Failure, queueFull } from '../handlers/error-response.js'
 import { HandlerTarget } from '../query/handler-target.js'
 import { linkCongested } from '../query/query-failure.js'
@@ -26,7 +26,7 @@ export class RemoteCallerQuery extends RunningQuery {
   #isEnded = false
 
   constructor(
-    head: QueryRequestHead,
+    head: ScannedQuery,
     request: Buffer,
     readonly caller: RemoteQueryCaller
   ) {

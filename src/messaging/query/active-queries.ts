@@ -1,7 +1,7 @@
 import { retainableSlice } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
-  type QueryRequestHead,
+  type ScannedQuery,
   scanQueryRequest,
   scanRequestMetaData,
   scanResponse
@@ -170,7 +170,7 @@ export class ActiveQueries implements QueryOwner {
     else if (isLate || !this.awaited.hold(query.head.query, query)) query.reject(noHandler(query.head.query))
   }
 
-  #select(head: QueryRequestHead, request: Buffer): QueryRegistration[] {
+  #select(head: ScannedQuery, request: Buffer): QueryRegistration[] {
     const registrations = this.routes.select(head.query, request)
     const { admission } = this.shared
     if (registrations.length > 0 || !admission.isLeaving) return registrations
@@ -184,7 +184,7 @@ export class ActiveQueries implements QueryOwner {
     this.shared.acquire(query, query.request.length)
   }
 
-  #checkAdmission({ query, messageIdentifier }: QueryRequestHead, request: Buffer): Failure | undefined {
+  #checkAdmission({ query, messageIdentifier }: ScannedQuery, request: Buffer): Failure | undefined {
     if (this.#queries.has(messageIdentifier)) {
       const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
       return { code: 'AXONIQ-5007', message }
@@ -192,7 +192,7 @@ export class ActiveQueries implements QueryOwner {
     return this.shared.checkLimits(query, request.length, this.context, this.#queries.size)
   }
 
-  #reject(head: QueryRequestHead, caller: OutboundStream, failure: Failure): void {
+  #reject(head: ScannedQuery, caller: OutboundStream, failure: Failure): void {
     this.failed(failure.code)
     caller.write(encodeErrorResponse(this.randomId(), head.messageIdentifier, failure))
     caller.end()

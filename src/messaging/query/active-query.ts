@@ -1,4 +1,4 @@
-import { type ErrorCode, type QueryRequestHead, ServerError } from '../../wire/index.js'
+import { type ErrorCode, type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type Failure, queueFull } from '../handlers/error-response.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
@@ -26,7 +26,7 @@ export interface QueryOwner {
 }
 
 export interface ActiveQueryOptions {
-  readonly head: QueryRequestHead
+  readonly head: ScannedQuery
   /** The encoded `QueryRequest`. */
   readonly request: Buffer
   readonly output: BoundedOutput

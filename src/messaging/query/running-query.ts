@@ -1,4 +1,4 @@
-import type { QueryRequestHead } from '../../wire/index.js'
+import type { ScannedQuery } from '../../wire/index.js'
 import { type Failure, queueFull } from '../handlers/error-response.js'
 import { encodeQueryForHandler } from './handler-instructions.js'
 import type { HandlerTarget, TargetQuery } from './handler-target.js'
@@ -15,7 +15,7 @@ export abstract class RunningQuery implements TargetQuery {
 
   /** `waitMs` is how long the query may wait in a handler's queue if the request sets no timeout. */
   constructor(
-    readonly head: QueryRequestHead,
+    readonly head: ScannedQuery,
     /** The encoded `QueryRequest`. */
     readonly request: Buffer,
     private readonly clock: { now(): number },

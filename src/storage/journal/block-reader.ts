@@ -27,7 +27,7 @@ interface Fragment {
 }
 
 /** Reads records from a journal file, or from a slice of it that starts at file offset `start`. All positions are file offsets. */
-export class BlockReader {
+export class JournalBlockReader {
   readonly #end: number
 
   constructor(

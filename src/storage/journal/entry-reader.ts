@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { LogEntry } from '../log-storage.js'
 import { REPLACE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './block-format.js'
-import { BlockReader } from './block-reader.js'
+import { JournalBlockReader } from './block-reader.js'
 import type { GroupIndex } from './group-index.js'
 import type { JournalFiles } from './journal-files.js'
 import { decodeEntries } from './record-format.js'
@@ -61,7 +61,7 @@ export class EntryReader {
     } finally {
       journalFile.readers--
     }
-    const found = new BlockReader(run.serial, bytes, start).read(run.position)
+    const found = new JournalBlockReader(run.serial, bytes, start).read(run.position)
     if (found.kind === 'record') return found.bytes
     throw new StorageCorruptionError(
       `The journal of replication group ${group} is corrupt: ${journalFile.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`

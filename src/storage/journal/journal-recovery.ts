@@ -2,7 +2,7 @@ import type { Logger } from '../../kernel/index.js'
 import { type Clock, systemClock, yieldToEventLoop } from '../../kernel/index.js'
 import type { OpenFile } from '../file-system.js'
 import type { LogCheckpoint } from '../log-storage.js'
-import { BlockReader, type ReadResult } from './block-reader.js'
+import { JournalBlockReader, type ReadResult } from './block-reader.js'
 import type { GroupIndex } from './group-index.js'
 import { GroupRecovery } from './group-recovery.js'
 import type { JournalFile } from './journal-files.js'
@@ -76,7 +76,7 @@ export class JournalRecovery {
     const size = await file.size()
     journalFile.bytes = size
     let isWhole = size <= FIRST_READ_BYTES
-    let reader = new BlockReader(serial, await this.#load(file, Math.min(size, FIRST_READ_BYTES)))
+    let reader = new JournalBlockReader(serial, await this.#load(file, Math.min(size, FIRST_READ_BYTES)))
     this.#hasEndMarker = false
     for (let position = 0; ; ) {
       const found = reader.read(position)
@@ -86,7 +86,7 @@ export class JournalRecovery {
       }
       if (found.kind === 'invalid' && !isWhole) {
         isWhole = true
-        reader = new BlockReader(serial, await this.#load(file, size))
+        reader = new JournalBlockReader(serial, await this.#load(file, size))
         continue
       }
       if (found.kind === 'record') {
@@ -155,7 +155,7 @@ export class JournalRecovery {
 }
 
 /** Returns the offset at which to resume after invalid bytes, or undefined if everything that follows belongs to a torn write. */
-function findResumeOffset(reader: BlockReader, serial: number, position: number): number | undefined {
+function findResumeOffset(reader: JournalBlockReader, serial: number, position: number): number | undefined {
   let firstValid: number | undefined
   for (let found = reader.findAfter(position); found !== undefined; found = reader.findAfter(found.end - 1)) {
     firstValid ??= found.position

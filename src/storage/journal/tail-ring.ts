@@ -1,4 +1,4 @@
-import { BlockReader } from './block-reader.js'
+import { JournalBlockReader } from './block-reader.js'
 import type { EntryRun } from './run-list.js'
 
 interface CachedWrite {
@@ -49,9 +49,11 @@ export class TailRing {
     if (write === undefined || write.serial !== serial || position >= write.start + write.length)
       return undefined
     const at = write.at + position - write.start
-    const found = new BlockReader(serial, Buffer.from(this.#ring!.subarray(at, at + length)), position).read(
+    const found = new JournalBlockReader(
+      serial,
+      Buffer.from(this.#ring!.subarray(at, at + length)),
       position
-    )
+    ).read(position)
     return found.kind === 'record' ? found.bytes : undefined
   }
 

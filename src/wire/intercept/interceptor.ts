@@ -1,7 +1,7 @@
 import { token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { MetaDataText } from '../scan/meta-data-scan.js'
-import type { CommandHead, QueryRequestHead } from '../scan/request-scan.js'
+import type { ScannedCommand, ScannedQuery } from '../scan/request-scan.js'
 
 /**
  * Inspects client messages before they are stored or routed, and can modify or reject them. The methods are synchronous and block the event
@@ -14,9 +14,9 @@ export interface Interceptor {
   event?(message: InterceptedMessage<InterceptedEventHead>): void
   snapshot?(message: InterceptedMessage<InterceptedEventHead>): void
   /** Called for each command, on the node that the sender is connected to. */
-  command?(message: InterceptedMessage<CommandHead>): void
+  command?(message: InterceptedMessage<ScannedCommand>): void
   /** Like `command`, for queries. Also called for the query of a subscription and for each request for its initial result. */
-  query?(message: InterceptedMessage<QueryRequestHead>): void
+  query?(message: InterceptedMessage<ScannedQuery>): void
 }
 
 export const Interceptor = token<Interceptor>('wire/Interceptor@1')

@@ -13,7 +13,7 @@ const TAGS = {
 const PAYLOAD_TAGS = { type: 10, revision: 18 }
 
 /** The fields of an `Event` that the event store needs in order to store it. */
-export interface EventHead {
+export interface ScannedEvent {
   readonly aggregateIdentifier: string
   readonly sequenceNumber: number
   /** Whether the event belongs to an aggregate, which is the case if its aggregate type is not empty. */
@@ -21,13 +21,13 @@ export interface EventHead {
   readonly timestampMs: number
 }
 
-/** Reads the `EventHead` of an encoded `Event`, skipping payload and metadata. Throws `MalformedMessageError`. */
-export function scanEvent(event: Buffer): EventHead {
+/** Reads the `ScannedEvent` of an encoded `Event`, skipping payload and metadata. Throws `MalformedMessageError`. */
+export function scanEvent(event: Buffer): ScannedEvent {
   return new EventScanner(event).read(0, event.length)
 }
 
 /** Like `scanEvent`, for many events in one buffer. To avoid allocations, `read` updates and returns the same object each time. */
-export class EventScanner implements EventHead {
+export class EventScanner implements ScannedEvent {
   aggregateIdentifier = ''
   sequenceNumber = 0
   isDomainEvent = false
@@ -42,7 +42,7 @@ export class EventScanner implements EventHead {
     this.#reader = new FieldReader(bytes)
   }
 
-  read(start: number, end: number): EventHead {
+  read(start: number, end: number): ScannedEvent {
     const reader = this.#reader
     reader.moveTo(start, end)
     let identifierStart = 0

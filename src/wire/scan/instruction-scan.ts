@@ -16,14 +16,14 @@ export const PROCESSING_KEYS = {
 const TAGS = { key: 8, value: 18 }
 
 /** One processing instruction. At most one of the three values is defined, depending on the type that was sent. */
-export interface ProcessingInstructionHead {
+export interface ScannedInstruction {
   readonly key: number
   readonly text: string | undefined
   readonly number: number | undefined
   readonly boolean: boolean | undefined
 }
 
-export function scanProcessingInstruction(reader: FieldReader): ProcessingInstructionHead {
+export function scanProcessingInstruction(reader: FieldReader): ScannedInstruction {
   let key = 0
   let value: FieldReader | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -36,7 +36,7 @@ export function scanProcessingInstruction(reader: FieldReader): ProcessingInstru
     : withValue(key, value)
 }
 
-function withValue(key: number, reader: FieldReader): ProcessingInstructionHead {
+function withValue(key: number, reader: FieldReader): ScannedInstruction {
   let text: string | undefined
   let number: number | undefined
   let boolean: boolean | undefined

@@ -10,7 +10,7 @@ const COMMAND_TAGS = { responseType: 0, processingInstruction: 50, clientId: 58,
 const QUERY_TAGS = { responseType: 50, processingInstruction: 58, clientId: 66, componentName: 74 }
 
 /** The fields of a `Command` that the server needs for routing. */
-export interface CommandHead {
+export interface ScannedCommand {
   readonly messageIdentifier: string
   readonly name: string
   /** The value of the first ROUTING_KEY instruction ('' if it is not a string), or the message id if there is no such instruction. */
@@ -21,7 +21,7 @@ export interface CommandHead {
 }
 
 /** The fields of a `QueryRequest` that the server needs for routing. */
-export interface QueryRequestHead {
+export interface ScannedQuery {
   readonly messageIdentifier: string
   readonly query: string
   /** The requested timeout, or undefined if the request sets none. */
@@ -38,7 +38,7 @@ export interface QueryRequestHead {
  * Reads the routing fields of a `Command`. Throws `MalformedMessageError` if a handler would be unable to decode the command, because
  * a client that receives such a message loses its stream.
  */
-export function scanCommand(command: Buffer): CommandHead {
+export function scanCommand(command: Buffer): ScannedCommand {
   const fields = new RequestFields(command, COMMAND_TAGS)
   return {
     messageIdentifier: fields.messageIdentifier,
@@ -51,7 +51,7 @@ export function scanCommand(command: Buffer): CommandHead {
 }
 
 /** Reads the routing fields of a `QueryRequest`. Validates the request as strictly as `scanCommand` does, for the same reason. */
-export function scanQueryRequest(request: Buffer): QueryRequestHead {
+export function scanQueryRequest(request: Buffer): ScannedQuery {
   const fields = new RequestFields(request, QUERY_TAGS)
   return {
     messageIdentifier: fields.messageIdentifier,

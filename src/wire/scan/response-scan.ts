@@ -11,14 +11,14 @@ const KINDS_BY_TAG: Readonly<Record<number, SubscriptionQueryResponseKind>> = {
   50: 'completeExceptionally'
 }
 
-export interface ResponseHead {
+export interface ScannedResponse {
   readonly requestIdentifier: string
   /** Whether the response has an error code or an error message. */
   readonly isError: boolean
 }
 
 /** Reads the routing fields of a `CommandResponse` or a `QueryResponse`. */
-export function scanResponse(response: Buffer): ResponseHead {
+export function scanResponse(response: Buffer): ScannedResponse {
   const reader = new FieldReader(response)
   let requestIdentifier = ''
   let hasCode = false
@@ -44,14 +44,14 @@ export function scanResponse(response: Buffer): ResponseHead {
 
 export type SubscriptionQueryResponseKind = 'initialResult' | 'update' | 'complete' | 'completeExceptionally'
 
-export interface SubscriptionQueryResponseHead {
+export interface ScannedSubscriptionResponse {
   readonly subscriptionIdentifier: string
   /** Undefined if the response is empty or of a kind that this server does not know. */
   readonly kind: SubscriptionQueryResponseKind | undefined
 }
 
 /** Reads the routing fields of a `SubscriptionQueryResponse`. */
-export function scanSubscriptionQueryResponse(response: Buffer): SubscriptionQueryResponseHead {
+export function scanSubscriptionQueryResponse(response: Buffer): ScannedSubscriptionResponse {
   const reader = new FieldReader(response)
   let subscriptionIdentifier = ''
   let kind: SubscriptionQueryResponseKind | undefined

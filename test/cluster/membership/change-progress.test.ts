@@ -2,7 +2,7 @@ import t from 'tap'
 import {
   type ChangeProgress,
   detectStall,
-  type PendingChangeFacts,
+  type PendingChangeState,
   trackProgress
 } from '../../../src/cluster/membership/change-progress.js'
 import { countOldEvents } from '../../../src/cluster/tiering/inventory.js'
@@ -13,7 +13,7 @@ const NEWCOMER: Member = { id: 2, node: 'b', role: 'PASSIVE_BACKUP', priority: 0
 const HOUR = 3600
 const failed = (count: number) => ({ transferFailures: { count, message: 'EACCES' } })
 
-function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeFacts> = {}): PendingChangeFacts {
+function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeState> = {}): PendingChangeState {
   const last = rest.last ?? 100_000
   const conf = { voters: [1], outgoing: [], learners: [2], learnersNext: [], autoLeave: false }
   const inStep = { match: last, next: last + 1, state: 'replicate', applied: undefined } as const
@@ -30,7 +30,7 @@ function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeFacts> = {}
 }
 
 /** For each case: the facts at a given second, the second at which the change is first reported as stalled, and the reason. */
-const CASES: Record<string, [at: (second: number) => PendingChangeFacts, second?: number, reason?: RegExp]> =
+const CASES: Record<string, [at: (second: number) => PendingChangeState, second?: number, reason?: RegExp]> =
   {
     'a long state transfer': [() => facts({ state: 'snapshot', match: 0 })],
     'a transfer that is queued behind those of other contexts': [() => facts({ state: 'probe', match: 0 })],

@@ -1,7 +1,7 @@
 import t from 'tap'
 import {
   type DesiredReplica,
-  type LocalReplicaFacts,
+  type LocalReplicaState,
   planReplica
 } from '../../../src/cluster/replicas/plan.js'
 
@@ -14,7 +14,7 @@ const DESIRED: DesiredReplica = {
   isSettled: true,
   hasOtherReplicas: true
 }
-const OPEN: LocalReplicaFacts = {
+const OPEN: LocalReplicaState = {
   state: 'open',
   hasFailed: false,
   member: 5,
@@ -30,7 +30,7 @@ const DELETED = { context: 'deleted', member: undefined } as const
 type Case = [
   name: string,
   desired: Partial<DesiredReplica>,
-  local: Partial<LocalReplicaFacts> | undefined,
+  local: Partial<LocalReplicaState> | undefined,
   action: string
 ]
 
@@ -155,7 +155,7 @@ t.test(
       isSettled: both,
       hasOtherReplicas: both
     })
-    const locals = combinations<LocalReplicaFacts>({
+    const locals = combinations<LocalReplicaState>({
       state: ['open', 'closed', 'orphaned', 'removing', 'files'],
       hasFailed: both,
       member: [undefined, 5],

@@ -85,15 +85,15 @@ t.test('a leader with a full disk transfers leadership to a member with free spa
 t.test('a leader that is low on disk space transfers leadership, unless the others are low too', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(700)
-  cluster.a.machine.isLowOnDiskSpace = true
+  cluster.a.machine.cannotWrite = true
   await cluster.until(() => cluster.leader !== cluster.a)
   const second = cluster.leader!
   t.equal(await cluster.propose(second, 'x'), 'result of x')
   await cluster.advance(700)
-  second.machine.isLowOnDiskSpace = true
+  second.machine.cannotWrite = true
   await cluster.advance(10_000)
   t.equal(cluster.leader, second, 'one member with free space is not a quorum')
-  cluster.a.machine.isLowOnDiskSpace = false
+  cluster.a.machine.cannotWrite = false
   await cluster.until(() => cluster.leader !== second)
 })
 

@@ -10,7 +10,7 @@ export class Recorder implements StateMachine {
   slow: Promise<void> | undefined
   slowRound: Promise<void> | undefined
   featureVersionMax = 1
-  isLowOnDiskSpace = false
+  cannotWrite = false
   stateDigest: () => number = () => 0
 
   useFeatureVersion(version: number): void {

@@ -212,10 +212,10 @@ t.test('a stream positioned beyond the head is reported for as long as it is ope
     store.feature(dcbFeature).reads.stream({ from, criteria: [] }, new AbortController(), `from ${from}`)
   )
   for (const stream of streams) await stream.next()
-  await eventually(() => store.readersAhead.list().length > 0, 'the stream is reported')
-  t.same(store.readersAhead.list(), [{ reader: 'from 2', fromToken: 2, lastToken: 0 }])
+  await eventually(() => store.outOfRangeReaders.list().length > 0, 'the stream is reported')
+  t.same(store.outOfRangeReaders.list(), [{ reader: 'from 2', fromToken: 2, lastToken: 0 }])
   for (const stream of streams) await stream.return(undefined)
-  t.same(store.readersAhead.list(), [])
+  t.same(store.outOfRangeReaders.list(), [])
 })
 
 t.test('an append without events returns the head and writes no log entry', async t => {

@@ -1,5 +1,5 @@
 import type { FileSystem, OpenFile } from '../../../src/storage/index.js'
-import { BlockReader } from '../../../src/storage/journal/block-reader.js'
+import { JournalBlockReader } from '../../../src/storage/journal/block-reader.js'
 import { withOpenedFiles } from '../node/opened-files.js'
 
 const JOURNAL_FILE = /(\d+)\.journal$/
@@ -22,7 +22,7 @@ export function truncatingAtCorruption(fs: FileSystem): FileSystem {
 }
 
 function truncateAtCorruption(serial: number, bytes: Buffer): void {
-  const reader = new BlockReader(serial, bytes)
+  const reader = new JournalBlockReader(serial, bytes)
   let found = reader.read(0)
   while (found.kind === 'record') found = reader.read(found.end)
   if (found.kind !== 'endOfFile') bytes.fill(0, found.position)

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { type FileSystem, type OpenFile, StorageFullError } from '../../../src/storage/index.js'
 import { BlockWriter, encodedBytesMax } from '../../../src/storage/journal/block-format.js'
-import { BlockReader } from '../../../src/storage/journal/block-reader.js'
+import { JournalBlockReader } from '../../../src/storage/journal/block-reader.js'
 import { RECORD_SERIAL_AT } from '../../../src/storage/journal/record-format.js'
 import { RunList } from '../../../src/storage/journal/run-list.js'
 import { TailRing } from '../../../src/storage/journal/tail-ring.js'
@@ -136,7 +136,7 @@ t.test('closing a fully checkpointed journal leaves one file with an end marker'
   const file = await fs.open(fileName(2), 'read')
   const bytes = Buffer.alloc(await file.size())
   await file.read(bytes, 0)
-  const reader = new BlockReader(2, bytes)
+  const reader = new JournalBlockReader(2, bytes)
   let found = reader.read(0)
   while (found.kind === 'record') found = reader.read(found.end)
   t.equal(found.kind, 'endOfFile', 'the next startup does not have to search for later records')
@@ -152,7 +152,7 @@ t.test('a search finds the next record after a position, wherever it starts in a
         record.writeUInt32BE(serial, RECORD_SERIAL_AT)
         return writer.record(record).position
       })
-      const reader = new BlockReader(serial, writer.bytes)
+      const reader = new JournalBlockReader(serial, writer.bytes)
       return positions.every((position, i) => reader.findAfter(position)?.position === positions[i + 1])
     })
   )

@@ -7,7 +7,7 @@ import { formatNames, formatPairs, roleName } from '../format.js'
 import { navigate } from '../route.js'
 import { sendChange, url } from '../server.js'
 import { ROLES } from './member-forms.js'
-import { PreserveField, preserveQuery } from './preserve-field.js'
+import { PreserveField, preserveQueryString } from './preserve-field.js'
 
 const ROLE_FIELD = 'role:'
 
@@ -91,7 +91,7 @@ export function DcbField() {
 /** A delete button with a confirmation dialog. The children describe what will be lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
   const run = async (values: FormValues) => {
-    const message = await sendChange('DELETE', path + preserveQuery(values))
+    const message = await sendChange('DELETE', path + preserveQueryString(values))
     navigate('contexts')
     return message
   }

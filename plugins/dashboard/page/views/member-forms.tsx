@@ -3,7 +3,7 @@ import { DialogButton } from '../components/dialog.js'
 import { type FormValues, Select } from '../components/form.js'
 import { formatNames, roleName } from '../format.js'
 import { sendChange, url } from '../server.js'
-import { PreserveField, preserveQuery } from './preserve-field.js'
+import { PreserveField, preserveQueryString } from './preserve-field.js'
 
 export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY', 'SECONDARY']
 
@@ -36,7 +36,7 @@ export function MemberActions({ group, member, couldLead }: MemberProps & { coul
   const lead = () =>
     sendChange('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
   const remove = (values: FormValues) =>
-    sendChange('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQuery(values))
+    sendChange('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQueryString(values))
   return (
     <>
       {couldLead && (

@@ -11,6 +11,6 @@ export function PreserveField({ noun }: { noun: string }) {
 }
 
 /** Returns the query string for a removal whose form has a `PreserveField`. */
-export function preserveQuery(values: FormValues): string {
+export function preserveQueryString(values: FormValues): string {
   return 'preserve' in values ? '?preserveEventStore=true' : ''
 }

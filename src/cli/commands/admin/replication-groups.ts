@@ -9,7 +9,7 @@ import {
   NODE_OPTION,
   PRESERVE_OPTION,
   parseMembers,
-  preserveQuery,
+  preserveQueryString,
   queryString,
   ROLE_OPTION,
   removeMember
@@ -65,7 +65,10 @@ export const deleteReplicationGroup: AdminCommand = {
       name,
       `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
     )
-    await client.change('DELETE', `/v1/replicationgroups/${encodeURIComponent(name)}${preserveQuery(args)}`)
+    await client.change(
+      'DELETE',
+      `/v1/replicationgroups/${encodeURIComponent(name)}${preserveQueryString(args)}`
+    )
   }
 }
 

@@ -25,8 +25,8 @@ import { ReadBarriers } from '../requests/read-barriers.js'
 import { Reader } from '../requests/reader.js'
 import { Quiescence } from '../scheduling/quiescence.js'
 import type { SharedResources } from '../shared.js'
-import { StateReceiver } from '../snapshots/state-receiver.js'
-import { StateSender } from '../snapshots/state-sender.js'
+import { SnapshotReceiver } from '../snapshots/snapshot-receiver.js'
+import { SnapshotSender } from '../snapshots/snapshot-sender.js'
 import { Replica } from './replica.js'
 import { Stepper } from './stepper.js'
 
@@ -91,7 +91,7 @@ export function createComponents(
   const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
   const disks = new DiskIdentities({ replica, peers, log })
   disks.appended(initialState.confEntries)
-  const stateSender = new StateSender(initialState.position, {
+  const stateSender = new SnapshotSender(initialState.position, {
     replica,
     machine,
     peers,
@@ -186,7 +186,7 @@ export function createComponents(
     timing,
     now
   })
-  const stateReceiver = new StateReceiver({
+  const stateReceiver = new SnapshotReceiver({
     replica,
     machine,
     forkGuard,

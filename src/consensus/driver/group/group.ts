@@ -70,7 +70,7 @@ export class Group {
     metadataProposer.proposeDiskIdentities()
     if (better !== undefined) leadership.startTransfer(better)
     // A leader that is low on disk space would reject every append, even though other members may have free space.
-    else if (this.#machine.isLowOnDiskSpace === true) leadership.transferIfQuorumRemains()
+    else if (this.#machine.cannotWrite === true) leadership.transferIfQuorumRemains()
   }
 
   proposePurgeFloor(): void {

@@ -6,7 +6,7 @@ import type { InitialState } from '../lifecycle/initial-state.js'
 import type { DiskIdentities } from '../members/disk-identities.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
-import type { StateSender } from '../snapshots/state-sender.js'
+import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
 import type { LogWriter, WritingGroup } from './log-writer.js'
 import type { StoredLog } from './stored-log.js'
 
@@ -18,7 +18,7 @@ export interface AppenderDeps {
   readonly applier: Pick<Applier, 'add'>
   readonly pending: Pick<PendingProposals, 'diskFull'>
   readonly disks: Pick<DiskIdentities, 'appended'>
-  readonly stateSender: Pick<StateSender, 'logReplaced'>
+  readonly stateSender: Pick<SnapshotSender, 'logReplaced'>
 }
 
 /** Passes one group's entries and hard state to the log writer, and holds back the work that must wait for the write. */

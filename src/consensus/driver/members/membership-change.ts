@@ -4,7 +4,7 @@ import { MembershipError, NotLeaderError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { StoredLog } from '../log/stored-log.js'
-import type { StateSender } from '../snapshots/state-sender.js'
+import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
 import type { Timing } from '../timing.js'
 import type { CommitGate } from './commit-gate.js'
 import type { DiskIdentities } from './disk-identities.js'
@@ -21,7 +21,7 @@ export interface MembershipChangeDeps {
   readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
   readonly gate: Pick<CommitGate, 'relaxForDead'>
   readonly disks: Pick<DiskIdentities, 'known'>
-  readonly stateSender: Pick<StateSender, 'isSendingTo'>
+  readonly stateSender: Pick<SnapshotSender, 'isSendingTo'>
   readonly view: Pick<StoredLog, 'term'>
   readonly replicationRoundsMax: number
   readonly timing: Timing

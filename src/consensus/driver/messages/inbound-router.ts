@@ -5,7 +5,7 @@ import type { Replica } from '../group/replica.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { NodeLiveness } from '../scheduling/node-liveness.js'
-import type { StateReceiver } from '../snapshots/state-receiver.js'
+import type { SnapshotReceiver } from '../snapshots/snapshot-receiver.js'
 import type { Inbox } from './inbox.js'
 import type { ObservedGroups } from './observed-groups.js'
 
@@ -13,7 +13,7 @@ export interface ReceivingGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'failure' | 'withCore'>
   readonly peers: Pick<Peers, 'learn' | 'idsOn'>
   readonly inbox: Pick<Inbox, 'receive'>
-  readonly stateReceiver: Pick<StateReceiver, 'receive'>
+  readonly stateReceiver: Pick<SnapshotReceiver, 'receive'>
 }
 
 /** Routes incoming messages and streams to their groups. */

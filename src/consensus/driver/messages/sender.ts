@@ -6,7 +6,7 @@ import type { DiskIdentities } from '../members/disk-identities.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { Quiescence } from '../scheduling/quiescence.js'
-import type { StateSender } from '../snapshots/state-sender.js'
+import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
 import {
   attachDiskIdentity,
   attachLogDigest,
@@ -18,11 +18,11 @@ import type { Outbox } from './outbox.js'
 
 export interface SenderDeps {
   readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'core' | 'history' | 'termAt'>
-  readonly machine: Pick<StateMachine, 'featureVersionMax' | 'isLowOnDiskSpace'>
+  readonly machine: Pick<StateMachine, 'featureVersionMax' | 'cannotWrite'>
   readonly peers: Pick<Peers, 'nodeOf'>
   readonly quiescence: Pick<Quiescence, 'shouldSetFlag'>
   readonly disks: Pick<DiskIdentities, 'own'>
-  readonly stateSender: Pick<StateSender, 'send'>
+  readonly stateSender: Pick<SnapshotSender, 'send'>
   readonly watchdog: Pick<DiskWatchdog, 'isStalled'>
   readonly outbox: Pick<Outbox, 'add'>
   readonly metrics: ConsensusMetrics
@@ -53,7 +53,7 @@ export class Sender {
     return {
       applied: replica.applied.index,
       featureVersionMax: machine.featureVersionMax ?? 1,
-      isDiskStalled: watchdog.isStalled || machine.isLowOnDiskSpace === true
+      isDiskStalled: watchdog.isStalled || machine.cannotWrite === true
     }
   }
 }

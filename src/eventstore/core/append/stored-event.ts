@@ -1,7 +1,7 @@
 import {
-  type EventHead,
   FieldReader,
   readEmbeddedMessage,
+  type ScannedEvent,
   scanEvent,
   withEmbeddedMessage,
   withInt64,
@@ -68,12 +68,12 @@ export function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
 }
 
 /** Like `scanEvent`, for a stored event of any form. */
-export function scanStoredEvent(stored: Buffer): EventHead {
+export function scanStoredEvent(stored: Buffer): ScannedEvent {
   return isClassic(stored) ? scanEvent(stored) : scanMarkedEvent(stored, 0, stored.length)
 }
 
 /** Scans a tagged or positioned event. These are not in the aggregate index, so only the timestamp is read. */
-export function scanMarkedEvent(bytes: Buffer, start: number, end: number): EventHead {
+export function scanMarkedEvent(bytes: Buffer, start: number, end: number): ScannedEvent {
   const reader = new FieldReader(bytes, start + 1, end)
   let timestampMs = 0
   if (bytes[start] === POSITIONED) timestampMs = scanEvent(bytes.subarray(start + 1, end)).timestampMs

@@ -109,15 +109,15 @@ export async function requireRepairDirectories(
   requireAllMembers(sources)
   if (recoverable.size === 0) return
   const named = sources.records.filter(({ origin }) => origin === 'named')
-  const lacking: TokenRange[] = []
+  const missing: TokenRange[] = []
   for (const { segment, ranges } of replica.corrupt)
-    lacking.push(...subtractRanges(ranges, await findRecoverableRanges(named, replica, segment)))
+    missing.push(...subtractRanges(ranges, await findRecoverableRanges(named, replica, segment)))
   for (const [node, { folders, ranges }] of recoverable) {
-    const needless = intersectRanges(lacking, ranges)
-    if (needless.length > 0)
+    const foundElsewhere = intersectRanges(missing, ranges)
+    if (foundElsewhere.length > 0)
       throw new ServerError(
         'AXONIQ-7000',
-        `The loss is not accepted, because tokens ${formatRanges(needless)} were found in ${folders.join(', ')} on ${node}. Send this command to ${node} while that directory is available, or specify a copy of it with --from. If it is permanently gone, send the command to ${node} with --forget-folders`
+        `The loss is not accepted, because tokens ${formatRanges(foundElsewhere)} were found in ${folders.join(', ')} on ${node}. Send this command to ${node} while that directory is available, or specify a copy of it with --from. If it is permanently gone, send the command to ${node} with --forget-folders`
       )
   }
 }

@@ -14,7 +14,7 @@ export interface OutOfRangeReader {
   readonly lastToken: number
 }
 
-interface ReadersAheadDeps {
+interface OutOfRangeDetectorDeps {
   readonly name: string
   readonly options: { readonly log: Logger }
   readonly readers: readonly EventReader[]
@@ -33,7 +33,7 @@ export class OutOfRangeDetector {
   readonly #found = new WeakMap<EventReader, OutOfRangeReader>()
   readonly #logged = new Set<string>()
 
-  constructor(private readonly store: ReadersAheadDeps) {}
+  constructor(private readonly store: OutOfRangeDetectorDeps) {}
 
   /** Checks a newly opened stream, and logs a warning if it starts beyond the end of the store. Never rejects. */
   async check(stream: EventReader, fromToken: number): Promise<void> {

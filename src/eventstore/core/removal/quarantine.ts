@@ -14,9 +14,9 @@ import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
 /** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
 export const QUARANTINE_DIRECTORY = '_quarantine'
 
-const NOTE = 'note.json'
+const METADATA_FILE = 'note.json'
 /** Name of the metadata file until all of the entry's files have been moved in. */
-const UNFINISHED_NOTE = 'note.unfinished.json'
+const UNFINISHED_METADATA_FILE = 'note.unfinished.json'
 /** Name prefix of an entry that was created next to the quarantine directory on a full disk. Its id ends with the `QuarantineReason`. */
 const SIBLING_PREFIX = `${QUARANTINE_DIRECTORY}.`
 /** Matches the directories in which release 0.3.0 and earlier kept superseded files, before the quarantine existed. */
@@ -116,15 +116,15 @@ export class Quarantine {
     for (let attempt = 1; ; attempt++) {
       const directory = join(this.#root, attempt === 1 ? stem : `${stem}.${attempt}`)
       const names = new Set(await fs.list(directory))
-      if (names.size > 0 && !names.has(UNFINISHED_NOTE)) continue
+      if (names.size > 0 && !names.has(UNFINISHED_METADATA_FILE)) continue
       if (files.some(file => names.has(basename(file)))) continue
-      const path = join(directory, UNFINISHED_NOTE)
+      const path = join(directory, UNFINISHED_METADATA_FILE)
       const begun = (await readJsonFile(fs, path)) as QuarantineMetadata | undefined
       if (begun !== undefined && begun.cluster !== note.cluster) continue
       if (begun === undefined) {
         await fs.createDirectory(directory)
         await writeJsonFile(fs, path, { ...note, atMs: clock.now() }).catch(async (error: unknown) => {
-          await this.removeNote(directory)
+          await this.removeMetadata(directory)
           throw error
         })
       }
@@ -140,7 +140,7 @@ export class Quarantine {
     for (const file of files) await fs.rename(file, join(directory, basename(file)))
     await fs.syncDirectory(directory)
     if (files.length > 0) await fs.syncDirectory(dirname(files[0]!))
-    await fs.rename(join(directory, UNFINISHED_NOTE), join(directory, NOTE))
+    await fs.rename(join(directory, UNFINISHED_METADATA_FILE), join(directory, METADATA_FILE))
     await fs.syncDirectory(directory)
     const { context, reason } = note
     log[reason === 'superseded' ? 'warn' : 'info'](
@@ -184,21 +184,25 @@ export class Quarantine {
     )
     await new PreservedState({ fs, directory }).remove()
     await removeSegments({ fs, directory, suffix }, evidence)
-    await this.removeNote(directory)
+    await this.removeMetadata(directory)
     await fs.syncDirectory(dirname(directory))
   }
 
   /** Removes the metadata files from an entry's directory, even if it has left the quarantine. Then removes the directory if empty. */
-  async removeNote(directory: string): Promise<void> {
+  async removeMetadata(directory: string): Promise<void> {
     const { fs } = this.options
-    for (const name of [NOTE, UNFINISHED_NOTE, LABEL_FILE]) await fs.remove(join(directory, name))
+    for (const name of [METADATA_FILE, UNFINISHED_METADATA_FILE, LABEL_FILE])
+      await fs.remove(join(directory, name))
     await fs.removeIfEmpty(directory)
   }
 
   async #hasUnfinishedEntry(stem: string): Promise<boolean> {
     const { fs } = this.options
     for (const id of await fs.list(this.#root))
-      if (`${id}.`.startsWith(`${stem}.`) && (await fs.exists(join(this.#root, id, UNFINISHED_NOTE))))
+      if (
+        `${id}.`.startsWith(`${stem}.`) &&
+        (await fs.exists(join(this.#root, id, UNFINISHED_METADATA_FILE)))
+      )
         return true
     return false
   }
@@ -215,8 +219,8 @@ export class Quarantine {
   async #read(id: string): Promise<QuarantineEntry> {
     const { fs } = this.options
     const directory = join(this.#root, id)
-    const finished = await readJsonFile(fs, join(directory, NOTE))
-    const note = finished ?? (await readJsonFile(fs, join(directory, UNFINISHED_NOTE)))
+    const finished = await readJsonFile(fs, join(directory, METADATA_FILE))
+    const note = finished ?? (await readJsonFile(fs, join(directory, UNFINISHED_METADATA_FILE)))
     const unknown = { reason: 'unclaimed', context: id.split('.')[0]!, atMs: 0 } as const
     return { ...unknown, ...note, id, directory, isComplete: finished !== undefined }
   }

@@ -102,7 +102,7 @@ export class QuarantineReader {
     await fs.rename(entry.directory, target)
     await fs.syncDirectory(dirname(target))
     await fs.syncDirectory(dirname(entry.directory))
-    await quarantine.removeNote(target)
+    await quarantine.removeMetadata(target)
     return { dcb, nextToken: segments.at(-1)!.nextToken, hasState: logEnd.index > 0 }
   }
 

@@ -150,8 +150,8 @@ export class ReplicaFiles {
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
     // A replica without events is worth saving only if it was superseded: it may then have data that its peers lack, such as a schedule.
-    const isWorthState = isCertain && (files.length > 0 || removal.reason === 'superseded')
-    if (isWorthState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
+    const shouldKeepState = isCertain && (files.length > 0 || removal.reason === 'superseded')
+    if (shouldKeepState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
       let target: string | undefined
       try {
         target = await quarantine.begin(stem, note, files)

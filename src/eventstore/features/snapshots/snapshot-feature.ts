@@ -1,4 +1,4 @@
-import { checkEvents, type EventHead, markSnapshot, scanEvent } from '../../../wire/index.js'
+import { checkEvents, markSnapshot, type ScannedEvent, scanEvent } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
@@ -101,7 +101,7 @@ export class SnapshotApi {
    * Rejects a snapshot if the aggregate has no event with its sequence number. The client must have derived that number by counting events,
    * and later reads would resend events that the snapshot already covers.
    */
-  async #checkPosition(head: EventHead): Promise<void> {
+  async #checkPosition(head: ScannedEvent): Promise<void> {
     await this.store.caughtUp()
     await this.deps.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
       if (!(await aggregate.has(head.sequenceNumber)))

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
-import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
+import { type ScannedEvent, ServerError, scanEvent } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
 import { SnapshotStore } from './snapshot-store.js'
@@ -65,7 +65,7 @@ export class SnapshotState implements FeatureState<number> {
     this.stored.close()
   }
 
-  #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {
+  #check({ aggregateIdentifier, sequenceNumber }: ScannedEvent): ServerError | undefined {
     const { featureVersion, index } = this.context
     if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.deps.options.checkSnapshotSequence)
       return undefined
@@ -79,7 +79,7 @@ export class SnapshotState implements FeatureState<number> {
 
 /** Creates the error for an invalid snapshot sequence number. The tests of released clients compare this exact text. */
 export function invalidSnapshotError(
-  { aggregateIdentifier, sequenceNumber }: Pick<EventHead, 'aggregateIdentifier' | 'sequenceNumber'>,
+  { aggregateIdentifier, sequenceNumber }: Pick<ScannedEvent, 'aggregateIdentifier' | 'sequenceNumber'>,
   highest: number
 ): ServerError {
   return new ServerError(

@@ -70,7 +70,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'a member installs a transferred state without proof that it continues its own history',
     patches: [
       {
-        file: 'src/consensus/driver/snapshots/state-receiver',
+        file: 'src/consensus/driver/snapshots/snapshot-receiver',
         find: 'forkGuard.contradictsState(position)',
         replace: 'false'
       },

@@ -129,12 +129,12 @@ export class Consumer implements LeaseHolder {
    * immediately followed by `PENDING_WORK_DONE`, so a delayed acknowledgement is accepted only if that signal does not arrive.
    */
   #delayIfAmbiguous(lease: Lease, position: number): boolean {
-    const doubt = this.#expiredLeases.get(lease.segment)
-    if (doubt === undefined) return false
-    const { generation, acknowledgedToken, sentToken } = doubt.overdue
+    const expired = this.#expiredLeases.get(lease.segment)
+    if (expired === undefined) return false
+    const { generation, acknowledgedToken, sentToken } = expired.overdue
     if (generation === lease.generation || position <= acknowledgedToken || position > sentToken) return false
-    doubt.timer?.cancel()
-    doubt.timer = this.delivery.clock.after(AMBIGUOUS_ACK_DELAY_MS, () => {
+    expired.timer?.cancel()
+    expired.timer = this.delivery.clock.after(AMBIGUOUS_ACK_DELAY_MS, () => {
       if (this.#leaseOf(lease.segment) === lease) this.#accept(lease, position)
     })
     return true

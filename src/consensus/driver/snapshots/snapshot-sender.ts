@@ -16,7 +16,7 @@ import { memberById, storesLog } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-export interface StateSenderDeps {
+export interface SnapshotSenderDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore'>
   readonly machine: Pick<StateMachine, 'transfer'>
   readonly peers: Pick<Peers, 'nodeOf'>
@@ -42,7 +42,7 @@ interface Offer {
 }
 
 /** Sends a group's state to peers that cannot catch up from the log, and retains the entries that they will need afterwards. */
-export class StateSender {
+export class SnapshotSender {
   #newest: GroupPosition
   readonly #opening = new Set<MemberId>()
   readonly #offers = new Map<MemberId, Offer>()
@@ -55,7 +55,7 @@ export class StateSender {
 
   constructor(
     position: GroupPosition,
-    private readonly deps: StateSenderDeps
+    private readonly deps: SnapshotSenderDeps
   ) {
     this.#newest = position
   }

@@ -10,7 +10,7 @@ import type { ForkGuard } from '../history/fork-guard.js'
 import type { Appender } from '../log/appender.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-export interface StateReceiverDeps {
+export interface SnapshotReceiverDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'failure' | 'withCore' | 'waitUntil'>
   readonly machine: Pick<StateMachine, 'transfer' | 'featureVersionMax'>
   readonly forkGuard: Pick<ForkGuard, 'contradictsState' | 'stop'>
@@ -27,8 +27,8 @@ export interface StateReceiverDeps {
 const STORED_WITHIN_MS = 60_000
 
 /** Replaces this node's state with the leader's (Raft §7). The new state is validated when offered, and again before it is installed. */
-export class StateReceiver {
-  constructor(private readonly deps: StateReceiverDeps) {}
+export class SnapshotReceiver {
+  constructor(private readonly deps: SnapshotReceiverDeps) {}
 
   /** Receives and installs the state that a peer offers on this stream. */
   async receive(header: TransferHeader, stream: PeerStream): Promise<void> {

@@ -9,7 +9,7 @@ import {
 } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
-import type { DesiredReplica, LocalReplicaFacts } from './plan.js'
+import type { DesiredReplica, LocalReplicaState } from './plan.js'
 
 /** The last known definition of a context, from the metadata or from its directory label. */
 export interface KnownContext extends ContextDefinition {
@@ -30,7 +30,7 @@ export interface TrackedReplica {
   isConverted?: boolean
 }
 
-export interface ReplicaFactSources {
+export interface ReplicaSources {
   readonly metadata: ClusterMetadata
   readonly node: DesiredReplica['node']
   /** This node's name in the metadata. */
@@ -44,17 +44,17 @@ export interface ReplicaFactSources {
 /** Returns this node's entry in a context's desired membership, or undefined if the node should not hold a replica. */
 export function desiredMember(
   record: ContextRecord,
-  { metadata, ownName }: Pick<ReplicaFactSources, 'metadata' | 'ownName'>
+  { metadata, ownName }: Pick<ReplicaSources, 'metadata' | 'ownName'>
 ): Member | undefined {
   return metadata.membersOf(record).find(({ node, role }) => node === ownName && storesEvents(role))
 }
 
 /** Collects the input of `planReplica` for one context. */
-export function collectReplicaFacts(
+export function observeReplica(
   contextId: number,
   replica: TrackedReplica | undefined,
-  sources: ReplicaFactSources
-): [DesiredReplica, LocalReplicaFacts | undefined] {
+  sources: ReplicaSources
+): [DesiredReplica, LocalReplicaState | undefined] {
   const { metadata, node, ownName, orphans, eventStore, isFenced } = sources
   const record = metadata.findById(contextId)
   const context = record ?? replica?.context
@@ -82,7 +82,7 @@ export function collectReplicaFacts(
   const isOrphaned = replica.phase === 'closed' && record !== undefined && orphans.has(record)
   const isCommitted = wasAbandoned || isSuperseded(context?.continued, idOnDisk)
   const isReported = context !== undefined && isFenced(context, idOnDisk)
-  const local: LocalReplicaFacts = {
+  const local: LocalReplicaState = {
     state: isOrphaned ? 'orphaned' : replica.phase,
     hasFailed: context !== undefined && eventStore.hasFailed(context),
     member: replica.member,
