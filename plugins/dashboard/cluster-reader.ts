@@ -9,7 +9,7 @@ const STATS = defineRpc<readonly EventPosition[], NodeStats>('/myelin.Dashboard/
 })
 const EVENTS = defineRpc<PageRequest, EventPage>('/myelin.Dashboard/Events', { timeoutMs: 10_000 })
 
-/** Reads stats and events from the nodes that have them, and serves the same requests from other nodes. */
+/** Reads stats and events from the nodes that hold them, and serves this node's stats and events to other nodes. */
 export class ClusterReader implements NodeService {
   readonly methods: NodeService['methods']
   readonly #rpc: RpcClient

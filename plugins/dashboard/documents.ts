@@ -1,9 +1,6 @@
 import { type BrowserPages, type Html, html } from '../../src/wire/index.js'
 
-/**
- * The Content Security Policy. It forbids inline and cross-origin content, so markup in a name or payload cannot run even if it reaches the
- * page.
- */
+/** The Content Security Policy. It forbids inline and cross-origin content, so a script injected through a name or payload cannot run. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",

@@ -11,7 +11,7 @@ const TYPES = {
   'icon.svg': 'image/svg+xml'
 }
 
-/** Returns the routes for the files built from `page/`. They need no credentials, because they hold no data and the login page uses them. */
+/** Returns the routes for the files built from `page/`. No credentials are needed: the files hold no data, and the login page uses them. */
 export function fileRoutes(): HttpRoute[] {
   return Object.entries(TYPES).map(([name, type]) => {
     let file: Awaited<ReturnType<typeof load>> | undefined

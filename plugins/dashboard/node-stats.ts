@@ -30,7 +30,7 @@ export interface NodeStats {
   readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
-  /** Event timestamps for those requested positions that are in contexts this node leads. */
+  /** The event timestamps at the requested positions. Covers only the contexts that this node leads. */
   readonly timestamps: readonly (EventPosition & { readonly timestampMs: number })[]
 }
 

@@ -10,7 +10,7 @@ interface Sample {
   readonly perSecond?: number
 }
 
-/** Derives rates from counters at read time, so that the message path has no overhead. A sample is garbage-collected with its counter. */
+/** Derives rates from counters at read time, which adds no overhead to the message path. A sample is garbage-collected with its counter. */
 export class Rates {
   readonly #samples = new WeakMap<object, Sample>()
 

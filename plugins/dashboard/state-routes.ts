@@ -13,7 +13,7 @@ import type { StatsCollector } from './stats-collector.js'
 import { buildUserState, type StateSources } from './user-state.js'
 
 const STREAMS_MAX = 100
-/** The stream ends after this many states. The browser then opens a new one, so its session is checked again. */
+/** The stream ends after this many states. The browser then opens a new stream, which makes the server check its session again. */
 const STATES_PER_STREAM = 60
 /** `X-Accel-Buffering` tells nginx to forward each event immediately. */
 const HEADERS = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' }

@@ -19,7 +19,7 @@ export interface State {
   readonly node: string
   readonly isInitialised: boolean
   readonly isAdminNode: boolean
-  /** Why this node has not yet joined the cluster that it is configured to join automatically. */
+  /** If this node is configured to join a cluster automatically, the reason why it has not joined yet. */
   readonly notJoined: string | undefined
   /** The name of the logged-in user, or undefined if access control is disabled. */
   readonly user: string | undefined
@@ -31,7 +31,7 @@ export interface State {
   readonly groups: readonly Group[]
   readonly connections: readonly Connection[]
   readonly processors: readonly Processor[]
-  /** The long lists, present only if the dashboard requested them. */
+  /** The potentially long lists of clients, handlers and persistent streams. Present only if the dashboard requested them. */
   readonly details:
     | {
         readonly clients: readonly Client[]
@@ -120,7 +120,7 @@ export interface ClientLocation {
   readonly node: string
 }
 
-/** The instances of one application in one context on one node, with the commands and queries that they send and handle. */
+/** The instances of one application that share a context and a node, with the stats of the messages that they send and handle. */
 export interface Connection extends ClientLocation {
   readonly instances: number
   readonly sentPerSecond: number
@@ -147,7 +147,7 @@ export interface Handler {
   readonly errors: number
   readonly perSecond: number
   readonly totalMs: number
-  /** The highest 99th percentile between any sender and any instance. */
+  /** The highest 99th-percentile latency among all pairs of sender and handler instance. */
   readonly p99Ms: number
 }
 

@@ -5,7 +5,7 @@ import type { EventPosition, NodeStats } from './node-stats.js'
 /** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
 export const COLLECTION_INTERVAL_MS = 1000
 const PROCESSORS_WAIT_MS = 300
-/** Each position costs its leader one read per round. For processors beyond this limit, the lag is reported in events but not in time. */
+/** Maximum number of timestamp lookups per round; each costs the leader one read. Further processors report lag in events, not in time. */
 const POSITIONS_MAX = 200
 
 export interface StatsCollectorDeps {
@@ -37,7 +37,7 @@ export class StatsCollector {
     return this.#round
   }
 
-  /** Resolves when the current round expires. A stream that used its own timer instead would get stats that are up to a round older. */
+  /** Resolves when the current round expires. Streams wait for this, because with separate timers their stats could be a round older. */
   roundExpired(): Promise<void> {
     return this.#roundExpired
   }
@@ -50,8 +50,8 @@ export class StatsCollector {
   }
 
   /**
-   * Listing the processors takes seconds if a node hangs. That must not delay the health report, so the round falls back to the previous
-   * list.
+   * Returns the current processor list, or the previous list after a short timeout. Listing takes seconds if a node hangs, and must not
+   * delay the health report.
    */
   async #newestProcessors(): Promise<readonly ListedProcessor[]> {
     const { processors, clock } = this.deps

@@ -21,7 +21,7 @@ export interface Viewer {
   readonly wantsDetails: boolean
 }
 
-/** Builds the state that one user may see. Each list requires the same permission as the REST route that returns the same data. */
+/** Builds the state that one user may see. Each list requires the same permission as the equivalent REST route. */
 export function buildUserState(
   { administration, wait, clock }: StateSources,
   stats: ClusterStats,
@@ -88,7 +88,7 @@ function contextState(
   }
 }
 
-/** Returns the leader's list of transformations, or any node's as a fallback, and the progress of each node that responded. */
+/** Returns the transformations and the progress of each responding node. Uses the leader's list if available, else any node's list. */
 function transformationsOf(
   context: string,
   leader: string | null,

@@ -5,7 +5,7 @@ import { decodeMessage, MalformedMessageError, ServerError, scanEnvelope } from 
 import { InstructionAcks } from './instruction-acks.js'
 import { RetainedInstructions } from './retained-instructions.js'
 
-/** Maximum number of warnings per stream, so that a client that sends only invalid messages cannot fill the disk with log lines. */
+/** Maximum number of warnings per stream. It prevents a client from filling the disk with log lines by sending invalid messages. */
 const WARNINGS_MAX = 10
 
 /** The object in `src/messaging` that represents a client's stream. */

@@ -4,8 +4,8 @@ import type { StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/
 import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../../src/wire/index.js'
 
 /**
- * Runs the interceptors on a `Command` and returns the command to route. If one rejects it, sends the error as a `CommandResponse`, which
- * is where clients expect it, and returns undefined.
+ * Runs the interceptors on a `Command` and returns the command to route. If an interceptor rejects the command, returns undefined and sends
+ * the error in a `CommandResponse`, as clients expect.
  */
 export function interceptCommand(
   command: Buffer,
@@ -33,9 +33,7 @@ export function interceptQuery(query: Buffer, call: StreamCall, intercept?: Inte
   }
 }
 
-/**
- * Wraps a subscriber's call so that its requests are intercepted. A rejection is thrown, which ends the call and cancels the subscription.
- */
+/** Wraps a subscriber's call to intercept its requests. A rejected request throws, which ends the call and cancels the subscription. */
 export function interceptSubscription(
   subscription: Required<StreamListener>,
   call: StreamCall,

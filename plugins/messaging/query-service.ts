@@ -58,7 +58,8 @@ export function queryService(
 }
 
 /**
- * Since 2026, the Java connector sends the client id with every call. With older versions, a query has one only if the application sets it.
+ * Reads the client id that the Java connector has sent with every call since 2026. With older connectors, a query has a client id only if
+ * the application sets it.
  */
 function clientIdOf({ metadata }: StreamCall): string {
   return metadata.get('axoniq-clientid') ?? ''

@@ -4,14 +4,14 @@ import type { StreamCall } from '../../src/wire/grpc/index.js'
 const DECODED_FACTOR = 4
 const ENTRY_BYTES = 128
 
-/** Counts the memory held by a stream's registrations against its connection's memory budget, until the stream ends. */
+/** Charges the memory that a stream's registrations hold to the memory budget of the connection, until the stream ends. */
 export class RetainedInstructions {
   readonly #byName = new Map<string, number>()
   #identityBytes = 0
 
   constructor(private readonly call: Pick<StreamCall, 'occupy'>) {}
 
-  /** Accounts for an instruction that carries the client's names or tags, which the server retains. Only the largest one is counted. */
+  /** Accounts for the client's names or tags, which the server retains. Only the largest instruction that carries them is counted. */
   identify({ length }: Buffer): void {
     if (length <= this.#identityBytes) return
     this.call.occupy?.((length - this.#identityBytes) * DECODED_FACTOR)

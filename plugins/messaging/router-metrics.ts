@@ -44,7 +44,7 @@ export function commandMetrics(commands: CommandRouter, withLegacyNames: boolean
   }
 }
 
-/** Returns the metrics of queries and subscription queries, named as for `commandMetrics`. */
+/** Returns the metrics of queries and subscription queries. Their names follow the same scheme as in `commandMetrics`. */
 export function queryMetrics(queries: QueryRouter, withLegacyNames: boolean): MetricsSource {
   return {
     *measurements() {
@@ -114,7 +114,7 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
 function* legacyMetrics(router: MessageRouter, terms: Terms): Iterable<Measurement> {
   const { plural, singular, title } = terms
   for (const [context, rate] of router.stats.rates) {
-    // Counters and rates are in use under both the singular and the plural name.
+    // Existing users read these counters and rates under both the singular and the plural name.
     for (const name of [`axon.${singular}`, `axon.${plural}`]) {
       yield counter(`${name}.count`, `${title} received since startup`, rate.count, { context })
       yield counter(`${name}.rate.count`, `${title} received since startup`, rate.count, { context })

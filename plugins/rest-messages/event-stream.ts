@@ -2,10 +2,13 @@ import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
 import { toCallStatus } from '../../src/wire/grpc/index.js'
 import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
 
-/** Idle time before a comment is sent. The first one flushes the headers; later ones keep proxies from closing the stream. */
+/** Idle time before an SSE comment is sent. The first comment flushes the headers; later comments keep proxies from closing the stream. */
 const IDLE_MS = { first: 1000, later: 15_000 }
 
-/** Returns a response that streams server-sent events. An error before the first chunk sets the status; a later one becomes an `error` event. */
+/**
+ * Returns a response that streams server-sent events. An error before the first chunk sets the HTTP status. A later error is sent as an
+ * `error` event.
+ */
 export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpResponse<never> {
   return {
     type: 'text/event-stream',

@@ -22,12 +22,12 @@ import {
 import { REST_CLIENT } from './methods.js'
 import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
-/** A message from `parseExact`, whose metadata still has all the digits that `JSON.parse` rounds off. */
+/** A message parsed by `parseExact`. Its metadata keeps large integers exact, whereas `JSON.parse` would round them. */
 export interface ExactMessage {
   readonly metaData?: object
 }
 
-/** The field number of `meta_data` in events, and in commands, queries and their responses. */
+/** The field number of `meta_data`. `event` applies to events, and `message` to commands, queries and their responses. */
 const META_DATA = { event: 7, message: 5 }
 const QUERY_TIMEOUT_MS = 15_000
 

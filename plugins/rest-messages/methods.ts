@@ -15,7 +15,7 @@ export const METHODS = {
 /** The name under which HTTP callers appear in metrics and client lists. */
 export const REST_CLIENT = { clientId: 'REST', componentName: 'REST' }
 
-/** Returns the response of a method that sends exactly one. Throws an `AbortError` if the caller has disconnected. */
+/** Returns the only response of a gRPC method. Throws an `AbortError` if the caller has disconnected. */
 export async function singleResponse(responses: AsyncIterable<Buffer>): Promise<Buffer> {
   let last: Buffer | undefined
   for await (const response of responses) last = response

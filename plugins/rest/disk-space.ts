@@ -24,7 +24,7 @@ export function diskSpaceHealth({ stores, thresholdBytes }: DiskSpaceOptions): H
     check: async () => {
       const byName = stores()
       const spaces = new Map<string, Space>()
-      // Query each file system only once, because most stores share one.
+      // Query each file system only once, because most stores are on the same file system.
       const byDevice = new Map<number | string, Space>()
       for (const path of new Set(byName.values())) {
         const device = deviceOf(path) ?? path
@@ -49,7 +49,7 @@ async function spaceOf(path: string): Promise<Space | Error> {
   }
 }
 
-/** Reports the free and total space of each file system that holds a store. Unreadable ones are omitted; the health check reports them. */
+/** Reports the free and total space of each file system that holds a store. Unreadable file systems are left to the health check. */
 export function diskMeters(directories: () => Iterable<string>): MetricsSource {
   return {
     *measurements() {

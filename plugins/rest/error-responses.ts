@@ -22,7 +22,7 @@ export const ProblemJson = Type.Object({
   product: Type.String({ examples: ['Myelin'] })
 })
 
-/** Builds the responses to failed requests: plain text with a code for a `ServerError`, otherwise JSON, or HTML for browsers. */
+/** Builds error responses. A `ServerError` becomes plain text with its code. Any other error becomes JSON, or HTML for a browser. */
 export class ErrorResponses {
   #patterns: readonly { readonly method: string; readonly pattern: RegExp }[] | undefined
 
@@ -31,7 +31,7 @@ export class ErrorResponses {
     private readonly routes: readonly HttpRoute[]
   ) {}
 
-  /** Returns the response for an error. One without a 4xx `statusCode` or an error code is logged, and results in status 500. */
+  /** Returns the response for an error. An error that has neither an error code nor a 4xx `statusCode` is logged and gets status 500. */
   forError(error: Error & { readonly statusCode?: number }, request: IncomingRequest): HttpResponse {
     if (error instanceof ServerError) {
       const { code, message } = error

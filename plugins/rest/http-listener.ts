@@ -6,7 +6,7 @@ import { createHttpServer, type HttpServer, type HttpServerOptions } from './htt
 import { LimitMeters } from './meters/limit-meters.js'
 
 export interface HttpListenerOptions extends HttpServerOptions {
-  /** Candidate addresses to listen on. The first one that exists on this machine is used. */
+  /** Candidate addresses to listen on. The first address that exists on this machine is used. */
   readonly hosts: readonly string[]
   readonly port: number
   /** The property that sets the port, for error messages. */
@@ -14,7 +14,7 @@ export interface HttpListenerOptions extends HttpServerOptions {
   readonly connectionsMax: number
 }
 
-/** Used instead of `localhost`, for which Fastify opens additional servers that would miss the connection limit and certificate reloads. */
+/** Used instead of `localhost`. For that name, Fastify opens extra servers that the connection limit and certificate reloads would miss. */
 const LOOPBACK = ['127.0.0.1', '::1']
 
 const WILDCARDS = ['::', '0.0.0.0']
@@ -34,8 +34,8 @@ export class HttpListener implements MetricsSource {
   }
 
   /**
-   * Returns the URL of the start page. For a wildcard address the host is `localhost`, or with TLS `hostName`, which the certificate is
-   * issued for.
+   * Returns the URL of the start page. For a wildcard address, the host is `localhost` without TLS. With TLS it is `hostName`, because the
+   * certificate is issued for that name.
    */
   url(hostName: string): string {
     const { hosts, tls, contextPath } = this.options
@@ -66,10 +66,10 @@ export class HttpListener implements MetricsSource {
     log.info(`HTTP started on port(s): ${this.port} (${this.options.tls === undefined ? 'http' : 'https'})`)
   }
 
-  /** Listens on one address. Returns false if this machine does not have the address and there is another one to try. */
+  /** Listens on one address. Returns false if this machine does not have the address and another address remains to be tried. */
   async #listenOn(host: string, routes: readonly HttpRoute[], isLast: boolean): Promise<boolean> {
     const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters }, routes)
-    // Outside the `try`, because an invalid route would fail on any address or port.
+    // Keep this outside the `try`: an invalid route is not an address error, and would fail on any address or port.
     await app.ready()
     // No connection is protected from eviction, because an HTTP client simply reconnects.
     this.#limit = new ConnectionLimit(

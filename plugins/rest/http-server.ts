@@ -28,7 +28,7 @@ export interface HttpServerOptions {
   readonly tls?: PortTls | undefined
   readonly product: string
   readonly version: string
-  /** The prefix of every path: either empty, or with a leading slash and no trailing one. */
+  /** The prefix of every path. It is either empty, or starts with a slash and does not end with one. */
   readonly contextPath: string
   /** Whether to trust the X-Forwarded headers of a proxy. */
   readonly trustProxy: boolean
@@ -50,12 +50,12 @@ const BODY_BYTES_MAX = 1024 * 1024
 const CONNECTION_IDLE_MS = 60_000
 const REQUEST_RECEIVE_MS = 60_000
 const HEADERS_TIMEOUT_MS = 10_000
-/** Component, processor and query names can be fully qualified class names with type arguments. */
+/** Maximum length of a path parameter. Component, processor and query names can be fully qualified class names with type arguments. */
 const PATH_PARAMETER_MAX = 2000
 /** As in Tomcat, only proxies in private networks are trusted, because any client can forge X-Forwarded headers. */
 const PROXIES = 'loopback, linklocal, uniquelocal'
 
-/** Creates an HTTP server for these routes. Its `ready()` rejects if a route is invalid, or conflicts with another one. */
+/** Creates an HTTP server for these routes. Its `ready()` rejects if a route is invalid or conflicts with another route. */
 export function createHttpServer(options: HttpServerOptions, routes: readonly HttpRoute[]): HttpServer {
   const errors = new ErrorResponses(options, routes)
   const sendError = (error: Error, request: FastifyRequest, reply: FastifyReply) =>
@@ -161,7 +161,7 @@ function mount(app: FastifyInstance, route: HttpRoute, log: Logger): void {
 }
 
 function send(reply: FastifyReply, { status = 200, headers = {}, json, type, body }: HttpResponse) {
-  // JSON is sent as bytes, because Fastify would append a charset to a custom media type if it were a string.
+  // Send JSON as bytes. For a string body, Fastify would append a charset to a custom media type.
   const content = json === undefined ? body : Buffer.from(JSON.stringify(json))
   const defaultType = json === undefined ? 'text/plain; charset=utf-8' : 'application/json; charset=utf-8'
   if (content !== undefined || type !== undefined) reply.type(type ?? defaultType)

@@ -18,7 +18,7 @@ export interface IncomingRequest {
   readonly socket: Socket
   /** Undefined if no route matches. */
   readonly route: HttpRoute | undefined
-  /** All rights if access control is off. Otherwise none, until the guard has authenticated the caller. */
+  /** The caller's rights. Without access control, the caller has all rights. With it, the caller has none until authenticated. */
   rights: CallRights
 }
 

@@ -83,7 +83,7 @@ export function redirect(location: string, headers: Readonly<Record<string, stri
   return { status: 302, headers: { ...headers, Location: location } }
 }
 
-/** Returns `axon/` for a request of the start page at `/axon`, which lacks the trailing slash that relative URLs need. Otherwise returns ''. */
+/** Returns the prefix for relative URLs. It is `axon/` if the start page is requested as `/axon` (no trailing slash), otherwise ''. */
 export function relativeBase(request: { readonly url: string }): string {
   const last = requestPath(request).split('/').at(-1)
   return last ? `${last}/` : ''

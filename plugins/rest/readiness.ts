@@ -1,16 +1,14 @@
 import type { Administration, NodeAndRole } from '../../src/cluster/index.js'
 import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
 
-/**
- * Readiness must not wait forever for contexts that need other nodes, because an orchestrator may not start those until this node is ready.
- */
+/** Maximum time that readiness waits for contexts. They may need other nodes that an orchestrator starts only once this node is ready. */
 const WAIT_MS_MAX = 30_000
 /** How many entries a ready context may lag behind. Under load, the newest entries are always still being applied. */
 const LAG_ENTRIES_MAX = 1000
 
 /**
- * Returns the `readinessState` health component, which is UP from when all ports are open until shutdown starts. After startup it also
- * waits for this node's contexts, so that a rolling restart does not move on until this node is serving them again.
+ * Returns the `readinessState` health component. It is UP once all ports are open, until shutdown starts. After startup it also waits for
+ * this node's contexts, so that a rolling restart does not proceed until this node is serving them again.
  */
 export function readinessHealth(
   info: Pick<KernelInfo, 'phase'>,
@@ -41,7 +39,7 @@ function notReadyReason(administration: Administration): string | undefined {
     return 'This node lost its journal and has not fully rejoined the cluster yet'
   const replicas = administration.replicas()
   const stored = new Set(replicas.map(({ context }) => context))
-  // Skip contexts without an open replica on this node. Such a replica is corrupt, which health reports and waiting will not fix.
+  // Skip contexts whose local replica is not open. That replica is corrupt: the health check reports it, and waiting would not help.
   const canServe = (context: string, { node, role }: NodeAndRole) =>
     node === administration.node && (role === 'MESSAGING_ONLY' || stored.has(context))
   const own = administration

@@ -12,7 +12,7 @@ const ANONYMOUS_BODY_BYTES_MAX = 16 * 1024
 const BODIES_BYTES_MAX = 64 * 1024 * 1024
 /** Maximum number of outstanding requests on one connection. */
 const PIPELINED_MAX = 64
-/** Throttling starts above this many error responses and responses of open routes per second. */
+/** Throttling starts above this many responses per second. Only error responses and responses from open routes are counted. */
 const UNTHROTTLED_PER_SECOND = 200
 const DELAY_MS = 100
 const LINGER_MS = 10_000
@@ -42,7 +42,7 @@ export class RequestLimits {
     })
   }
 
-  /** Calls `proceed`, after a delay if the connection is part of a flood, so that a caller in a tight loop cannot starve the others. */
+  /** Calls `proceed`, after a delay if the connection is throttled, so that a caller in a tight loop cannot starve other callers. */
   throttle(socket: Socket, proceed: () => void): void {
     if (this.#throttled.delete(socket)) {
       this.meters.limited.flood++
@@ -50,7 +50,7 @@ export class RequestLimits {
     } else proceed()
   }
 
-  /** Counts errors and responses of open routes. Above the limit, the connection's next request is throttled. */
+  /** Counts error responses and responses from open routes. Above the limit, the connection's next request is throttled. */
   recordResponse({ route, socket }: IncomingRequest, status: number): void {
     const second = Math.floor(this.clock.monotonicMs() / 1000)
     if (second !== this.#second) this.#responses = 0
@@ -107,8 +107,8 @@ export class RequestLimits {
 }
 
 /**
- * Responds, and discards the rest of the request without parsing it. Closing the connection immediately could make a client that is
- * still sending lose the response (RFC 9112 §9.6).
+ * Sends an error response, and discards the rest of the request without parsing it. The connection is not closed immediately, because a
+ * client that is still sending could then lose the response (RFC 9112 §9.6).
  */
 function reject(socket: Socket, clock: Clock, status: string, text: string): void {
   socket.removeAllListeners('data').on('data', () => {})

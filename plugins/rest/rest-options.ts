@@ -33,7 +33,7 @@ export function restOptions(settings: Settings) {
   }
 }
 
-/** Reads which callers see the components and details of the health response. */
+/** Reads the setting that determines which callers see the components and details of the health response. */
 function showsDetails(settings: Settings): 'always' | 'when-authorized' | 'never' {
   const value = settings.string('management.endpoint.health.show-details')
   return value === 'always' || value === 'when-authorized' ? value : 'never'

@@ -20,7 +20,7 @@ export async function runRoute(
   log: Logger
 ): Promise<HttpResponse | undefined> {
   const input = await validateRequest(request)
-  // A pipelined request waits until its response has the socket. Before that, no `close` event could stop its handler.
+  // Make a pipelined request wait until its response is assigned the socket. Until then, no `close` event would stop its handler.
   if (raw.socket === null) {
     await once(raw, 'socket')
     checkPermission(request)
@@ -42,9 +42,9 @@ export async function runRoute(
     if (raw.headersSent && !signal.aborted)
       log.error({ path: request.route?.path, error }, 'failed to stream an HTTP response')
   })
-  // Otherwise Fastify would drain the stream, which may never end.
+  // Omit the stream for a HEAD request. Fastify would drain the stream, which may never end.
   if (request.method === 'HEAD') return { type: 'text/plain; charset=utf-8', ...response }
-  // `hold` reports only future revocations, not one that happened while the handler was running.
+  // Check again, because `hold` reports only future revocations. The permission may have been revoked while the handler was running.
   checkPermission(request)
   for (const context of contextsToCheck(request))
     raw.once(

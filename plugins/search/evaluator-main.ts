@@ -51,7 +51,7 @@ function compiled(selection: Selection): ReturnType<typeof compileSelection> {
   return evaluate
 }
 
-// Only a vm script can be interrupted. The timeout is enforced in this process so that it still applies if the node is killed.
+// Steps run in a vm script, the only code that can be interrupted. This process enforces the timeout, in case the node is killed.
 const timed = new Script('step()')
 const context = createContext()
 

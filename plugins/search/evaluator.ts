@@ -29,7 +29,7 @@ export class Evaluator {
         '--single-threaded',
         '--disallow-code-generation-from-strings'
       ],
-      // The node's environment contains secrets, and options that must not apply to the child.
+      // Pass only these variables. The node's environment contains secrets, and options that must not apply to the child.
       env: { TZ, LD_LIBRARY_PATH },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc']
@@ -51,7 +51,7 @@ export class Evaluator {
     )
   }
 
-  /** Whether the process can run another search. A process whose priority was lowered cannot, because raising it again needs privileges. */
+  /** Whether the process can run another search. False once its priority has been lowered, because raising a priority needs privileges. */
   get isReusable(): boolean {
     return (
       this.#failure === undefined && this.#pending === undefined && !this.#isInBackground && !this.#isTainted
@@ -78,12 +78,12 @@ export class Evaluator {
     try {
       setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL)
     } catch {
-      // If the operating system does not allow it, the search keeps the node's priority.
+      // If the operating system rejects the change, the search keeps the node's priority.
     }
   }
 
   kill(): void {
-    // Right after a failed spawn, Node.js would signal pid 0, which is the node's whole process group.
+    // After a failed spawn there is no pid. Node.js would then signal pid 0, which means the node's whole process group.
     if (this.#child.pid !== undefined) this.#child.kill('SIGKILL')
   }
 

@@ -9,9 +9,9 @@ import type { SearchManager } from './search-manager.js'
 import { type EventBatch, eventSource, type SearchSource, snapshotSource } from './sources.js'
 
 const FLUSH_INTERVAL_MS = 100
-/** While a search is catching up, most rows are soon superseded, so each large flush doubles the interval up to this maximum. */
+/** Maximum flush interval. Each large flush doubles the interval, because most rows are soon superseded while a search is catching up. */
 const FLUSH_INTERVAL_MS_MAX = 3200
-/** Small, so that other calls can run between steps. */
+/** Number of rows taken from the evaluator per step. It is small, so that other calls can run between steps. */
 const ROWS_PER_STEP = 8
 const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
 /** A search with too many buffered rows pauses, and fails if the client reads none of them for this long. */
@@ -193,7 +193,7 @@ export class SearchCall implements StreamListener {
     if (!this.call.write(message)) this.#isWritable = false
   }
 
-  /** Waits for permits or a drain, at most until the next flush is due. Throws if the call has ended. */
+  /** Waits for permits or for the transport to drain, but no longer than until the next flush. Throws if the call has ended. */
   async #wait(): Promise<void> {
     const timer = this.searches.clock.after(FLUSH_INTERVAL_MS, () => this.#wake())
     await new Promise<void>(resolve => {

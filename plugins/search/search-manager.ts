@@ -33,7 +33,7 @@ interface RunningSearch {
 
 /** Users tend to run several searches in a row, so one idle evaluator is retained for this long. */
 const SPARE_MS = 60_000
-/** Spawning a process blocks the event loop for milliseconds, and a client could cancel and restart searches indefinitely. */
+/** Limits restarts, because each spawn blocks the event loop for milliseconds and a client could cancel and restart searches in a loop. */
 const RESTARTS_PER_SECOND_MAX = 10
 
 /** Manages a node's searches: enforces the concurrency limits, assigns evaluators, and collects metrics. */
@@ -70,7 +70,7 @@ export class SearchManager implements MetricsSource {
     return evaluator
   }
 
-  /** Releases a search's evaluator, which either becomes the spare or is killed. */
+  /** Releases a search's evaluator. The evaluator is either retained as the idle spare or killed. */
   release(search: RunningSearch): void {
     const evaluator = this.#running.get(search)
     this.#running.delete(search)

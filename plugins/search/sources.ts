@@ -16,8 +16,8 @@ export interface EventBatch {
 }
 
 /**
- * The input of a search. It yields `caughtUp` after everything that was stored when the search started, and again whenever it has caught up
- * with later appends. It ends when nothing more can match.
+ * The input of a search. It yields `caughtUp` after the events that were stored when the search started, and again each time it catches up
+ * with later appends. It ends when no further event can match.
  */
 export type SearchSource = AsyncGenerator<EventBatch | 'caughtUp'>
 
@@ -89,7 +89,7 @@ async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Sea
   }
 }
 
-/** Reads the snapshots of one aggregate or of all. Snapshots have no tokens, so they are numbered in read order. */
+/** Reads the snapshots of one aggregate or of all aggregates. Snapshots have no tokens, so they are numbered in read order. */
 export async function* snapshotSource(
   store: ContextStore,
   { aggregateId }: Pick<Scope, 'aggregateId'>,

@@ -20,14 +20,14 @@ export interface SelectorLimits extends EvaluatorLimits {
 }
 
 const IDLE_MS = 60_000
-/** A step normally stops long before this, unless a single event is slow to evaluate. */
+/** A step that takes this long marks its stream as slow. Steps normally stop much earlier, unless a single event is slow to evaluate. */
 const SLOW_STEP_MS = 1000
 const CHECKS_MAX = 1000
 
 /** Evaluates the filters and payload paths of all persistent streams on a node, in a small pool of processes that start on demand. */
 export class StreamSelector implements EventSelector, MetricsSource {
   readonly #slots: Semaphore
-  /** Streams whose last step was slow queue here first, so that together they occupy at most one evaluator. */
+  /** A stream whose last step was slow must acquire this semaphore first, so that all slow streams together use at most one evaluator. */
   readonly #slowLane = new Semaphore(1)
   readonly #slow = new WeakSet<Selection>()
   /** The token range of a batch that exceeded a limit. Its events are evaluated one at a time to isolate the cause. */
@@ -88,7 +88,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
     )
   }
 
-  /** Validates a new stream's selection. An existing stream has one step in flight, but stream creations are unbounded and need a limit. */
+  /** Validates a new stream's selection. Pending validations need their own limit, because clients can create any number of streams. */
   async #check(selection: Selection, run: EventRun): Promise<readonly SelectionResult[]> {
     if (this.#checks >= CHECKS_MAX)
       throw new ServerError(
@@ -132,7 +132,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
   }
 }
 
-/** The selection was validated when its stream was created, so these codes can only mean that the time or memory limit was exceeded. */
+/** Returns whether a step exceeded its time or memory limit. These codes have no other cause, since the selection is already validated. */
 function isTooCostly(error: unknown): boolean {
   return error instanceof ServerError && (error.code === 'AXONIQ-2511' || error.code === 'AXONIQ-2002')
 }

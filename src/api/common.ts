@@ -12,7 +12,7 @@ export const ContextHeader = Type.Object({
   })
 })
 
-/** The response to an administrative change. It has exactly these two members, because Axon Server's CLI fails on any others. */
+/** The response to an administrative change. It has exactly these two members, because Axon Server's CLI fails on unknown members. */
 export const ChangeResult = Type.Object({
   success: Type.Boolean({ examples: [true] }),
   message: Type.String({ description: 'What happened', examples: ['Accepted'] })

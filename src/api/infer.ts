@@ -3,7 +3,7 @@ import type { Static, TSchema } from '@sinclair/typebox'
 /** The read-only TypeScript type of a schema's values. A plain JSON Schema gives `unknown`. */
 export type Infer<Schema> = Schema extends TSchema ? DeepReadonly<Static<Schema>, undefined> : unknown
 
-/** What a client may send as a request body with this schema: like `Infer`, but optional members may also be `null`. */
+/** The type of a request body with this schema. Like `Infer`, but optional members may also be `null`. */
 export type RequestBody<Schema extends TSchema> = DeepReadonly<Static<Schema>, null | undefined>
 
 /** `Absent` is added to the type of each optional member. */

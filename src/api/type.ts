@@ -5,7 +5,7 @@ import { Integer, type SchemaOptions, type Static, type TSchema, Unsafe } from '
 
 export { Array, Boolean, Integer, Null, Number, Object, Optional, String, Unknown } from '@sinclair/typebox'
 
-/** An integer for which generated clients need 64 bits, such as a token, a byte count or a timestamp. */
+/** An integer that generated clients must store in 64 bits, such as a token, a byte count or a timestamp. */
 export function Int64(options?: SchemaOptions) {
   return Integer({ format: 'int64', ...options })
 }

@@ -8,8 +8,8 @@ export interface InFlightWork {
 }
 
 /**
- * Admission control: decides whether this node accepts new streams and messages. The `check` methods throw AXONIQ-1400 if it does not. All
- * messaging components share one instance.
+ * Admission control: decides whether this node accepts new streams and messages. The `check` methods throw AXONIQ-1400 to reject a stream
+ * or message. All messaging components share one instance.
  */
 export class Admission {
   #isLeaving = false
@@ -47,15 +47,15 @@ export class Admission {
   }
 
   /**
-   * Checks whether a new platform stream is accepted. A leaving node accepts the client and then redirects it, because another node may
-   * have only just directed the client here.
+   * Checks whether a new platform stream is accepted. A node that is about to stop still accepts the client and then redirects it, because
+   * another node may have directed the client here a moment ago.
    */
   checkClient(context: string): void {
     this.contexts?.check(context)
     if (this.#isClosed) throw nodeStoppingError()
   }
 
-  /** Checks whether a call is accepted before its first message has arrived. */
+  /** Checks whether a new call is accepted. This check runs before the call's first message arrives. */
   checkCall(context: string): void {
     this.contexts?.check(context)
     if (this.#isClosed && this.#work === undefined) throw nodeStoppingError()

@@ -6,7 +6,7 @@ import type { ServedContexts } from './peers/served-contexts.js'
 import type { Platform } from './platform/platform.js'
 import type { QueryRouter } from './query/query-router.js'
 
-/** The components that every node has. The code that builds on them picks the ones that it needs. */
+/** The messaging components that every node has. Dependent code selects the components that it needs with `Pick`. */
 export interface Components {
   readonly clock: Clock
   readonly served: ServedContexts

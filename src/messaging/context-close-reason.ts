@@ -13,7 +13,7 @@ export function contextRemoved(context: string): ContextCloseReason {
   return { reason: 'context removed', error }
 }
 
-/** Returns the close reason for a context that only other nodes serve now. The status UNAVAILABLE makes clients reconnect immediately. */
+/** Returns the close reason for a context that has moved to other nodes. Its status, UNAVAILABLE, makes clients reconnect at once. */
 export function contextServedElsewhere(context: string): ContextCloseReason {
   const message = `This node no longer serves clients of context ${context}. Connect to another node.`
   return {

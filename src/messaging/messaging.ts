@@ -134,7 +134,7 @@ export class Messaging {
     this.served.follow(peers)
   }
 
-  /** Asks a client on any node to reconnect, in one context or in all. Returns false if none of the responding nodes has the client. */
+  /** Asks a client on any node to reconnect, in one context or in all contexts. Returns false if no responding node has the client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
     const isLocal = this.platform.requestReconnect(clientId, reason, context)
     const isRemote = (await this.peers?.clients.requestReconnect(clientId, reason, context)) === true
@@ -183,7 +183,7 @@ export class Messaging {
     this.queries.stats.timers.advance()
   }
 
-  /** Removes the timers of a client when its last stream has closed. */
+  /** Removes the latency timers of a client when its last stream has closed. */
   #removeTimers({ context, clientId }: ConnectedClient): void {
     if (this.clients.streams(context, clientId).size > 0) return
     this.commands.stats.timers.removeClient(context, clientId)

@@ -17,9 +17,9 @@ export interface DrainDeps {
 const TIMEOUT_WARNING =
   'stopping with messages still in progress; their callers will receive errors (increase myelin.grpc.drain-timeout to wait longer)'
 const POLL_INTERVAL_MS = 20
-/** Grace period for streaming queries. It is short, because they may never end and callers can reissue them. */
+/** Grace period for streaming queries. It is short, because a streaming query may never end and its caller can send it again. */
 const STREAMING_GRACE_MS = 1000
-/** Fraction of the timeout during which clients move to other nodes while this node still accepts all their messages. */
+/** Fraction of the drain timeout that is reserved for moving clients to other nodes. Meanwhile, this node still accepts all messages. */
 const HANDOVER_FRACTION = 0.8
 /**
  * How long the node keeps accepting messages after its last client has left. Another node may have directed a client here just before
@@ -30,9 +30,9 @@ const LINGER_MS = 500
 /**
  * Drains a node before shutdown, so that no response is lost. Resolves when the node may stop, at the latest after `timeoutMs`.
  *
- * If there are other nodes, the clients first move to them; meanwhile their messages are still accepted, but routed to remote handlers.
- * After that (immediately on a standalone node), the node completes the work in progress and rejects every message that this work does not
- * need.
+ * If there are other nodes, the clients first move to those nodes. Meanwhile, messages are still accepted but are routed to remote
+ * handlers. Then the node completes the work in progress, and accepts only the messages needed for that work. A standalone node starts with
+ * this second step.
  */
 export function drainNode(messaging: DrainingNode, deps: DrainDeps, timeoutMs: number): Promise<void> {
   return new Promise(resolve => new NodeDrain(messaging, deps, timeoutMs, resolve).start())
@@ -41,9 +41,9 @@ export function drainNode(messaging: DrainingNode, deps: DrainDeps, timeoutMs: n
 class NodeDrain {
   readonly #startedAtMs: number
   readonly #work: WorkInProgress
-  /** Ids of the streams that were asked to reconnect. Tracked per stream, because a client that comes back must be asked again. */
+  /** Ids of the streams that were asked to reconnect. A client that comes back has a new stream id, and so is asked again. */
   readonly #reconnectRequested = new Set<string>()
-  /** The monotonic time since which no client and no other node has been using this node. */
+  /** Monotonic time at which the last client or peer stopped using this node. Undefined while the node is in use. */
   #unusedSinceMs: number | undefined
 
   constructor(

@@ -7,17 +7,17 @@ import type { QueryRouter } from './query/query-router.js'
 const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
 
 /**
- * Tracks the work in progress on a stopping node, and decides which new messages that work needs: a handler may have to send commands and
- * queries of its own before it can respond. A message is needed if its metadata refers to a message in progress, or if its sender is still
- * handling a message from before the shutdown. Handling a later message does not qualify, because a client that handles its own messages
- * would then never finish.
+ * Tracks the work in progress on a stopping node, and decides which new messages are needed to finish it. A handler may have to send its
+ * own commands and queries before it can respond. A message is needed if its metadata refers to a message in progress, or if its sender is
+ * still handling a message from before the shutdown. The second rule excludes later messages, or a client that handles its own messages
+ * would never finish.
  */
 export class WorkInProgress implements InFlightWork {
-  /** Ids of the clients that owe a response, or are waiting for the response to a message sent before the shutdown. */
+  /** Ids of the clients that are handling a message, or are waiting for the response to a message sent before the shutdown. */
   busy: ReadonlySet<string> = new Set()
-  /** Number of streaming queries that have received a response. They may never end. */
+  /** Number of streaming queries that have received a response. These queries may never end. */
   streams = 0
-  /** Ids of the clients that owe a response to a message from before the shutdown. */
+  /** Ids of the clients that are still handling a message from before the shutdown. */
   #handling: ReadonlySet<string> = new Set()
 
   constructor(
@@ -28,7 +28,7 @@ export class WorkInProgress implements InFlightWork {
     this.refresh()
   }
 
-  /** Whether nothing but streaming queries is still in progress. */
+  /** Whether all work has finished, except for streaming queries. */
   get isDone(): boolean {
     return this.commands.inProgress === 0 && this.queries.inProgress === this.streams
   }

@@ -23,12 +23,12 @@ export interface Selection {
   readonly paths: readonly PayloadPath[]
 }
 
-/** The result for one event: false if the filter excludes it, otherwise the CRC-32 of its sequence key, or true if no path yields a key. */
+/** The result for one event: false if it is filtered out, true if no path yields a sequence key, and otherwise the CRC-32 of the key. */
 export type SelectionResult = boolean | number
 
 /**
- * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. A condition that throws for an event counts as false. The
- * returned function has no time limit, so it must not run on the node's main thread.
+ * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. If a condition throws for an event, it evaluates to false.
+ * The returned function has no time limit, so it must not run on the node's main thread.
  */
 export function compileSelection({
   filter,
@@ -75,12 +75,12 @@ function compilePath({ format, path }: PayloadPath): (document: string) => Value
   }
 }
 
-/** Some paths yield a list. A single-element list gives the same key as its element. */
+/** Converts a path result to a key. Some paths yield a list; a single-element list gives the same key as its element. */
 function keyText(value: Value): string {
   return value === null ? '' : Array.isArray(value) ? value.map(textOf).join() : textOf(value)
 }
 
-/** A context may contain payloads of any shape, and no payload may stall a stream. */
+/** Returns null if `evaluate` throws. A context may contain payloads of any shape, and an unexpected payload must not stall a stream. */
 function orNull<T>(evaluate: () => T): T | null {
   try {
     return evaluate()

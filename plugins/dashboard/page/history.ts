@@ -10,7 +10,7 @@ export interface Application {
   /** Empty if the application has disconnected. */
   readonly connections: Connection[]
   readonly seenMs: number
-  /** For a disconnected application, those of its nodes that have stopped reporting stats. It may still be connected to them. */
+  /** For a disconnected application, its former nodes that have stopped reporting stats. The application may still be connected there. */
   readonly silentNodes?: readonly string[]
 }
 
@@ -22,11 +22,11 @@ export interface Sample {
   readonly errors: number
 }
 
-/** The connected applications, and those that disconnected recently while this dashboard was open. Sorted by name. */
+/** The connected applications, and the applications that disconnected recently while this dashboard was open. Sorted by name. */
 export const applications = signal<readonly Application[]>([])
 export const samples = signal<readonly Sample[]>([])
 
-/** Adds a state to the history that the dashboard shows. The server keeps no history, so it does no work while no dashboard is open. */
+/** Adds a state to the dashboard's history. The browser keeps the history, so that the server does no work while no dashboard is open. */
 export function recordHistory(state: State): void {
   const { connections, contexts, nowMs } = state
   const silent = unresponsiveNodes(state)

@@ -7,7 +7,7 @@ const POLL_MS = 5000
 /** How long to wait for data. A hung node or a buffering proxy leaves a stream open but silent. */
 const SILENCE_MS_MAX = 5000
 
-/** The latest state, or undefined until the first one arrives. */
+/** The latest state, or undefined until the first state arrives. */
 export const liveState = signal<State | undefined>(undefined)
 /** The error that has made the state stale, or undefined while the node is responding. */
 export const connectionError = signal<string | undefined>(undefined)
@@ -17,7 +17,7 @@ document.addEventListener('visibilitychange', () => {
   isHidden.value = document.hidden
 })
 
-/** Keeps `current` up to date while the tab is visible. */
+/** Keeps `liveState` up to date while the tab is visible. */
 export function subscribeToState(wantsDetails: ReadonlySignal<boolean>): void {
   effect(() => {
     const stopped = new AbortController()

@@ -31,7 +31,7 @@ export function inScope({
   return ({ context }) => (isAll || requested.has(context)) && rights.may(context)
 }
 
-/** Builds a response from the rows of all nodes that are in scope. Its headers name the nodes that are missing. */
+/** Builds a response from the rows of all nodes, filtered by `scope`. The response headers name the nodes whose rows are missing. */
 export async function listResponse<Row extends { readonly context: string }, Json>(
   pending: Promise<ClusterRows<Row>>,
   scope: ListScope,

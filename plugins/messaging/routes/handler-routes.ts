@@ -204,7 +204,7 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
   ]
 }
 
-/** Counts the messages of each name that each handler has handled, summed over the nodes of all senders. */
+/** Counts the handled messages by message name and handler. Each sender's node has its own counts, so these are summed. */
 async function countHandled(activity: Messaging['activity'], kind: MessageKind, rights: CallRights) {
   const [handlers, handled] = await Promise.all([
     kind === 'command' ? activity.list('commandHandlers') : activity.list('queryHandlers'),

@@ -5,12 +5,12 @@ import type { IncomingRequest } from '../incoming-request.js'
 export const CROSS_ORIGIN_MESSAGE =
   'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
 
-/** GETs that count as mutations: they transfer leadership, create a backup, or start a search, whose timing can reveal events. */
+/** GETs that are treated as mutations. They transfer leadership, create a backup, or start a search, whose timing can leak event data. */
 const MUTATING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'])
 
 /**
  * Returns whether a mutating request comes from a page of another origin (CSRF). Browsers attach the user's login to requests from any
- * page. They report the origin in `Sec-Fetch-Site` (Fetch Metadata), but over plain HTTP only in `Origin`, or for a GET in `Referer`.
+ * page. `Sec-Fetch-Site` (Fetch Metadata) reveals the origin. Over plain HTTP, browsers send only `Origin`, or `Referer` for a GET.
  */
 export function isCrossOriginMutation(method: string, headers: IncomingHttpHeaders, operation = ''): boolean {
   const isReading = method === 'GET' || method === 'HEAD'
@@ -21,7 +21,8 @@ export function isCrossOriginMutation(method: string, headers: IncomingHttpHeade
   if (page === undefined) return false
   const origin = URL.parse(page)
   if (origin === null || origin.host === '') return true
-  // X-Forwarded-Host needs no trusted proxy: a cross-origin page can add a header only if the server permits it (CORS), and this one never does.
+  // X-Forwarded-Host is safe to use without a trusted proxy. A cross-origin page can add a header only through CORS, which this server
+  // never allows.
   const hosts = [headers.host ?? '', ...String(headers['x-forwarded-host'] ?? '').split(',')]
   return !hosts.some(host => URL.parse(`${origin.protocol}//${host.trim()}`)?.host === origin.host)
 }

@@ -46,7 +46,7 @@ export function createGuard(options: GuardOptions): Guard {
   }
 }
 
-/** Authorizes a request again once its body has arrived, because a caller can delay the body until after its permission is revoked. */
+/** Authorizes a request again once its body has arrived. A caller could otherwise delay the body until after its permission is revoked. */
 export function recheckAfterBody(request: IncomingRequest): void {
   if (request.body === undefined || isOpen(request)) return
   request.rights.check(undefined)
@@ -58,7 +58,7 @@ export function checkPermission(request: IncomingRequest): void {
   for (const context of contextsToCheck(request)) request.rights.check(context)
 }
 
-/** Returns the contexts in which the caller needs the route's permission. An undefined element stands for any one context. */
+/** Returns the contexts in which the caller needs the route's permission. An undefined element means that any context is sufficient. */
 export function contextsToCheck(request: IncomingRequest): readonly (string | undefined)[] {
   const { route, rights, method } = request
   if (route === undefined || rights === ALL_RIGHTS || isOpen(request)) return []
@@ -68,12 +68,12 @@ export function contextsToCheck(request: IncomingRequest): readonly (string | un
 }
 
 function authorize(request: IncomingRequest): void {
-  // Every route rejects conflicting contexts. Beyond that, `AUTHENTICATED` routes filter by context themselves.
+  // Reject conflicting contexts on every route. `AUTHENTICATED` routes need no further check, because they filter by context themselves.
   namedContexts(request)
   if (request.route?.operation !== 'AUTHENTICATED') checkPermission(request)
 }
 
-/** Returns the contexts that the query and the header name. Throws if they disagree, because a route reads only one of them. */
+/** Returns the contexts named in the query string and the header. Throws if those disagree, because a route reads only one source. */
 function namedContexts(request: IncomingRequest): readonly string[] | undefined {
   const values = [
     queryValue(request, 'context'),
@@ -114,7 +114,7 @@ async function optionalRights(request: IncomingRequest, options: GuardOptions): 
   }
 }
 
-/** Returns the error for a wrong password instead of throwing it, so that the status is 401 and a browser prompts again. */
+/** Authenticates the caller. Returns the error for a wrong password instead of throwing, so that a 401 makes a browser prompt again. */
 async function authenticate(
   request: IncomingRequest,
   options: GuardOptions
@@ -134,7 +134,7 @@ async function authenticate(
   return identity
 }
 
-/** Authenticates by what a browser or its proxy sends with every request: the session cookie, a certificate, or `Authorization`. */
+/** Authenticates with the credentials that a browser or its proxy attaches to every request: cookie, certificate or `Authorization`. */
 async function ambientIdentity(
   request: IncomingRequest,
   options: GuardOptions
@@ -151,7 +151,7 @@ async function ambientIdentity(
   }
 }
 
-/** Reads the credentials of a request, except for Basic credentials. Those must go through `login`, which throttles password guessing. */
+/** Reads all credentials of a request except Basic credentials, which must go through `login` so that password guessing is throttled. */
 function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): Credentials {
   return {
     token: accessToken(request),
@@ -179,7 +179,7 @@ function basicAuth({ headers }: IncomingRequest): { name: string; password: stri
   return colon < 0 ? undefined : { name: text.slice(0, colon), password: text.slice(colon + 1) }
 }
 
-/** Redirects a browser from a page to the login form. Any other request gets a 401, which makes a browser prompt for credentials. */
+/** Redirects a browser's page request to the login form. Any other request gets a 401, which makes a browser prompt for credentials. */
 function challenge(request: IncomingRequest, wrongPassword: ServerError | undefined): HttpResponse {
   if (isStartPage(request)) return redirect(`${relativeBase(request)}login`)
   const path = request.route?.path
@@ -190,7 +190,7 @@ function challenge(request: IncomingRequest, wrongPassword: ServerError | undefi
     message:
       'Authentication required: send an access token (header AxonIQ-Access-Token), or a user name and password'
   }
-  // A page's script redirects to the login form itself, so the browser must not prompt.
+  // The dashboard script redirects to the login form itself, so its requests must not trigger the browser's password prompt.
   const scheme = request.headers['x-requested-with'] === 'XMLHttpRequest' ? 'Form' : 'Basic'
   return {
     status: 401,

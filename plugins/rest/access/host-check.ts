@@ -3,12 +3,13 @@ import { isIP } from 'node:net'
 import { bareHost } from '../../../src/kernel/index.js'
 import { BadRequest } from '../../../src/wire/index.js'
 
-/** Domains in which names cannot be publicly registered. Kubernetes uses the last one. */
+/** Domains in which names cannot be publicly registered. Kubernetes uses `*.svc`. */
 const PRIVATE_DOMAINS = ['*.localhost', '*.local', '*.internal', '*.home.arpa', '*.svc']
 
 /**
- * Throws if a browser addresses this node by a host name that an attacker could own. The owner of a name can serve a page and then point
- * the name at this node (DNS rebinding). The browser then treats both as one origin, and only the `Host` header reveals the attack.
+ * Throws if a browser addresses this node by a host name that an attacker could own. The attacker could serve a page under that name and
+ * then point the name at this node (DNS rebinding). The browser would treat the page and this node as one origin, so only the `Host` header
+ * reveals the attack.
  *
  * @param allowedHosts Host names without a port. `*.example.com` allows every name in that domain, and `*` allows any name.
  */
@@ -28,8 +29,8 @@ export function checkHostHeader(headers: IncomingHttpHeaders, allowedHosts: read
 
 /**
  * Detects a browser that uses plain HTTP. A page can change `User-Agent` and hide `Referer`, but it can neither remove `Accept-Language`
- * nor add `Sec-Fetch-Mode`. Browsers send the latter only to localhost and over HTTPS, where the certificate proves the name. Node's
- * `fetch` sends both.
+ * nor add `Sec-Fetch-Mode`. Browsers send `Sec-Fetch-Mode` only to localhost and over HTTPS, where the certificate authenticates the host
+ * name. Node's `fetch` sends both headers, so it is not mistaken for a browser.
  */
 function isBrowserWithoutTls(headers: IncomingHttpHeaders): boolean {
   return (

@@ -7,7 +7,7 @@ import type { HttpRequest, Identity } from '../../../src/wire/index.js'
 type SessionRequest = Pick<HttpRequest, 'headers' | 'protocol'>
 
 const COOKIE = 'JSESSIONID'
-/** A login beyond this limit evicts the same user's least recently used session, never another user's. */
+/** A login beyond this limit evicts the least recently used session of the same user. Other users' sessions are never evicted. */
 const SESSIONS_PER_USER_MAX = 100
 const ID_BYTES = 24
 
@@ -52,7 +52,7 @@ export class Sessions {
     return this.#cookie(request, { value: id })
   }
 
-  /** Deletes the request's session. Returns the `Set-Cookie` value that clears its cookie, or undefined if it has none. */
+  /** Deletes the request's session. Returns the `Set-Cookie` value that clears the cookie, or undefined if the request has no cookie. */
   end(request: SessionRequest): string | undefined {
     const id = sessionId(request)
     if (id === undefined) return undefined

@@ -10,7 +10,7 @@ export function actuatorContent<Schema extends JsonSchema>(description: string, 
   return { description, type: ACTUATOR_JSON, schema }
 }
 
-/** Returns the media type of Spring Boot's actuator, or plain JSON if the client accepts that. */
+/** Returns the media type for a response: plain JSON if the client accepts it, otherwise the type of Spring Boot's actuator. */
 export function actuatorType({ headers }: Pick<HttpRequest, 'headers'>): string {
   return /(^|[,\s])application\/json\b/i.test(String(headers.accept)) ? 'application/json' : ACTUATOR_JSON
 }

@@ -8,7 +8,7 @@ import { type LoggersRoutesOptions, loggersRoutes } from './loggers-routes.js'
 import { type MetricsRoutesOptions, metricsRoutes, prometheusRoute } from './metrics-routes.js'
 
 export interface ActuatorOptions extends HealthRoutesOptions, MetricsRoutesOptions, EnvironmentRoutesOptions {
-  /** The prefix of the actuator's paths: either empty, or with a leading slash and no trailing one. */
+  /** The prefix of the actuator's paths. It is either empty, or starts with a slash and does not end with one. */
   readonly basePath: string
   readonly exposes: (endpoint: string) => boolean
   /** Whether to omit the list of endpoints at the base path. */
@@ -19,7 +19,7 @@ export interface ActuatorOptions extends HealthRoutesOptions, MetricsRoutesOptio
 
 interface Endpoint {
   readonly name: string
-  /** Links besides the endpoint's own, as URI templates by name. */
+  /** Additional links of the endpoint, as URI templates by name. */
   readonly templates?: Readonly<Record<string, string>>
   readonly routes: readonly HttpRoute[]
 }

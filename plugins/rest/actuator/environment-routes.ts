@@ -10,7 +10,7 @@ export interface EnvironmentRoutesOptions {
 }
 
 const COMMON = { ...ACTUATOR_GET, operation: 'ADMINISTER_NODE', adminContext: true } as const
-/** Tools expect properties with these names to be masked, in addition to those declared as secret. */
+/** Properties with these names are masked even if they are not declared as secret, because existing tools expect that. */
 const SECRET_NAMES = /password|secret|key|token|credentials/i
 
 /** Returns the routes of `/actuator/env`: the configured properties, then the defaults. Secrets are masked. */

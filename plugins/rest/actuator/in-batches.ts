@@ -3,7 +3,7 @@ import { systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 const ITEMS_PER_BATCH = 1000
 
 /**
- * Yields `items` in batches, and lets the event loop run between them. A node with many contexts has so many metrics that a single pass
+ * Yields `items` in batches, and lets the event loop run between batches. On a node with many contexts, processing all metrics in one pass
  * would delay heartbeats by a second.
  */
 export async function* inBatches<T>(items: Iterable<T>): AsyncGenerator<T[]> {

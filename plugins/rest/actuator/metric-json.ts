@@ -6,9 +6,7 @@ export function metricJson(measurements: readonly Measurement[]): string {
   return describe(measurements[0]!, statistics(measurements), availableTags(measurements))
 }
 
-/**
- * Returns the JSON of one percentile over the combined durations of `timers`. `phi` selects the percentile, and defaults to the highest.
- */
+/** Returns the JSON of one percentile over the combined durations of `timers`. `phi` defaults to the highest reported quantile. */
 export function percentileJson(timers: readonly Measurement[], phi = QUANTILES.at(-1)!): string {
   const { name, description } = timers[0]!
   const value = percentilesSeconds(timers)[QUANTILES.indexOf(phi)]!
@@ -64,8 +62,8 @@ function statistic(name: string, value: number): string {
 }
 
 /**
- * Formats a number with a decimal point, which clients expect even before an exponent. NaN and infinity become strings, because JSON cannot
- * represent them.
+ * Formats a number with a decimal point, which clients expect even in exponent notation (`1.0e+21`). NaN and infinity become strings,
+ * because JSON cannot represent them.
  */
 function decimal(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`

@@ -35,7 +35,7 @@ export function processMeters({ startedAtMs }: KernelInfo): MetricsSource {
   }
 }
 
-/** `heap` is the memory that V8 manages. Message buffers and caches live outside it. */
+/** Reports memory usage. `heap` is the memory that V8 manages; message buffers and caches are outside the heap. */
 function* memory(): Iterable<Measurement> {
   const { heapUsed, heapTotal, external, rss } = memoryUsage()
   const heapMax = getHeapStatistics().heap_size_limit

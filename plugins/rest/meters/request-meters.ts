@@ -11,7 +11,7 @@ const WINDOW_MS = 3 * 60_000
 /** Maximum number of distinct combinations of route, method and status. Normal use stays far below it. */
 const ROUTES_MAX = 2000
 
-/** Measures HTTP requests by route pattern rather than by path, which clients control. Unmatched requests are counted together. */
+/** Measures HTTP requests by route pattern, because clients can send arbitrarily many paths. Unmatched requests are counted together. */
 export class RequestMeters implements MetricsSource {
   readonly #routes = new Map<string, Route>()
 
@@ -29,7 +29,7 @@ export class RequestMeters implements MetricsSource {
     route.durations.record(durationMs)
   }
 
-  /** Reports the request timers without percentiles, which this metric has never had. */
+  /** Reports the request timers. Percentiles are omitted, because this metric has never included them. */
   *measurements() {
     for (const { tags, durations } of this.#routes.values()) {
       const { durations: _, ...measurement } = timer('http.server.requests', 'HTTP requests', durations, tags)

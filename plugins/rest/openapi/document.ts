@@ -15,7 +15,7 @@ import { allowNulls, buildExample } from './schemas.js'
 export interface DocumentOptions {
   readonly product: string
   readonly version: string
-  /** The server's root, relative to the document so that it is correct behind any proxy. */
+  /** The URL of the server's root. It is relative to the document, so that it stays correct behind any proxy. */
   readonly root: string
 }
 
@@ -102,7 +102,7 @@ function describeAccess(operation: Operation): string {
   return `Requires the role ${OPERATIONS[operation].join(' or ')}.`
 }
 
-/** Combines the responses that a route declares, those of its error codes, and those that the server sends on its behalf. */
+/** Combines a route's declared responses, the responses for its error codes, and the generic errors that the server itself sends. */
 function responsesObject({ operation, method }: HttpRoute, description: RouteDescription): object {
   const { answers: declared, errors = [] } = description
   const byStatus = new Map(Object.entries(declared).map(([status, response]) => [Number(status), [response]]))

@@ -1,7 +1,7 @@
 import { Ajv, type ErrorObject } from 'ajv'
 import type { JsonSchema } from '../../../src/wire/index.js'
 
-/** How a value violates its schema. It never contains the value, which may be a password. */
+/** Describes how a value violates its schema. The description never includes the value, which may be a password. */
 export interface Mismatch {
   /** The location of the problem, such as `roles[0].node`. Empty if the value as a whole is invalid. */
   readonly path: string
@@ -27,7 +27,7 @@ const ajv = new Ajv({
   verbose: true
 })
 
-/** Returns the first mismatch, or undefined if the value is valid. Each schema object is compiled once and cached, so reuse it. */
+/** Returns the first mismatch, or undefined if the value is valid. Reuse schema objects: each object is compiled once and cached. */
 export function findMismatch(schema: JsonSchema, value: unknown): Mismatch | undefined {
   const validate = ajv.compile(schema)
   if (validate(value)) return undefined

@@ -1,6 +1,6 @@
 import type { JsonSchema } from '../../../src/wire/index.js'
 
-/** The keywords through which this file descends into a schema. */
+/** The JSON Schema keywords that this file uses to traverse nested schemas. */
 interface Structure {
   readonly properties?: Readonly<Record<string, JsonSchema>>
   readonly required?: readonly string[]
@@ -27,7 +27,7 @@ export function allowNulls(schema: JsonSchema): JsonSchema {
   return { ...schema, properties: Object.fromEntries(members) }
 }
 
-/** Deletes the optional members that are `null` from a value that matches `allowNulls(schema)`. */
+/** Deletes from `value` all optional members that are `null`. `value` must match `allowNulls(schema)`. */
 export function deleteNulls(schema: JsonSchema, value: unknown): void {
   if (typeof value !== 'object' || value === null) return
   const { properties = {}, items, required = [] }: Structure = schema

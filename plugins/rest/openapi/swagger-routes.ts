@@ -3,7 +3,7 @@ import { readBundledFile } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { HTML_PAGE, redirect } from '../page-route.js'
 
-/** Swagger UI's stylesheet embeds its icons as `data:` images. */
+/** The Content Security Policy. It allows `data:` images, because Swagger UI's stylesheet embeds its icons that way. */
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
@@ -20,7 +20,7 @@ const PAGE = `<!doctype html>
 </html>
 `
 
-/** Only the browser knows the server's full URL, including any prefix that a proxy has added. */
+/** The script that starts Swagger UI. It computes the server's URL, because only the browser knows the prefix that a proxy has added. */
 const START = `const root = new URL('..', location.origin + location.pathname).href.slice(0, -1)
 const domNode = document.getElementById('api')
 fetch(root + '/v3/api-docs')

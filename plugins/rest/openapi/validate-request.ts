@@ -38,7 +38,7 @@ async function readParameter(request: IncomingRequest, parameter: ParameterDescr
   const sent = [source[key] ?? []].flat()
   if (required && sent.length === 0)
     throw new BadRequest(`Required request ${kind} '${name}' is missing. ${parameter.description}`.trimEnd())
-  // For a repeated string parameter, use the first value even if it is empty, because that is the one the guard checked.
+  // For a repeated string parameter, use the first value even if it is empty, because the guard checked that value.
   if (schema.type === 'string' && Object.keys(schema).every(key => key === 'type' || key === 'default'))
     return sent[0] || (schema.default ?? sent[0])
   // Scripts send an empty string for an option that they do not need.
@@ -72,7 +72,7 @@ async function readBody(
   return body
 }
 
-/** Loads Ajv on first use, so that a node that serves only health probes never pays for it. */
+/** Loads Ajv on first use, so that a node that serves only health probes avoids the cost of loading it. */
 async function findMismatch(schema: JsonSchema, value: unknown) {
   return (await import('./find-mismatch.js')).findMismatch(schema, value)
 }

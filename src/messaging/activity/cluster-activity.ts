@@ -22,14 +22,14 @@ export interface ClusterActivityDeps extends ActivitySources {
     | undefined
 }
 
-/** Timeout for other nodes, and therefore the longest that an unresponsive node can delay a list. */
+/** How long to wait for other nodes. An unresponsive node delays a list by at most this time. */
 const RESPONSE_TIMEOUT_MS = 1500
 
 /** Lists the clients, handlers and message counts of the whole cluster. Other nodes are queried on demand. */
 export class ClusterActivity {
   constructor(private readonly deps: ClusterActivityDeps) {}
 
-  /** Collects one list from all nodes. A failure of another node never rejects the promise; the result names the missing nodes instead. */
+  /** Collects one list from all nodes. If another node fails, the promise still resolves, and the result names that node as missing. */
   list<List extends ActivityList>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
     const { deps } = this
     const { peers } = deps
@@ -44,7 +44,7 @@ export class ClusterActivity {
     })
   }
 
-  /** Merges `own` with the rows that `method` returns on the other nodes that serve clients. */
+  /** Merges this node's rows (`own`) with the rows that `method` returns on every other node that serves clients. */
   async gather<Request, Row>(options: {
     readonly method: RpcMethod<Request, readonly Row[]>
     readonly request: NoInfer<Request>

@@ -16,8 +16,8 @@ export interface LegacySources extends ActivitySources {
 }
 
 /**
- * Fallbacks for nodes that run release 0.2.0, which does not report lists. The rows are reconstructed from what such a node does report:
- * the handlers that it offers in contexts that both nodes serve, its event processors, and its client counts. Its message counts are
+ * Fallbacks for nodes that run release 0.2.0, which cannot report activity lists. The rows are reconstructed from other data of the old
+ * node: its handlers in the contexts that both nodes serve, its event processors, and its client counts. Its message counts are
  * unavailable.
  */
 export const LEGACY_ACTIVITY: {
@@ -27,7 +27,7 @@ export const LEGACY_ACTIVITY: {
   ) => ActivityRows[List][] | Promise<ActivityRows[List][]>
 } = { clients: reconstructClients, commandHandlers: listCommandHandlers, queryHandlers: listQueryHandlers }
 
-/** A client with neither handlers nor event processors appears only in the node's counts, so it is listed under a placeholder name. */
+/** Lists an old node's clients. A client without handlers or event processors is known only from a count, so it gets a placeholder name. */
 async function reconstructClients(
   { commands, queries, loads, remoteClients }: LegacySources,
   node: string

@@ -24,7 +24,7 @@ interface ListedHandler extends ListedStream {
   readonly waiting?: number
 }
 
-/** The count and total latency of the messages of one name that one handler has processed. */
+/** The count and total latency of the messages that one handler has processed, for a single message name. */
 export interface HandlerStats {
   readonly context: string
   readonly name: string
@@ -34,8 +34,8 @@ export interface HandlerStats {
 }
 
 /**
- * The row type of each list that a node reports. Nodes exchange rows as JSON, so members may be added but never renamed. A stream is listed
- * by the node that it is connected to, and a message is counted by the node of its caller, so rows from different nodes never overlap.
+ * The row type of each list that a node reports. Nodes exchange rows as JSON, so members may be added but never renamed. Rows from
+ * different nodes never overlap: only the client's node lists a stream, and only the caller's node counts a message.
  */
 export interface ActivityRows {
   clients: ListedClient

@@ -22,15 +22,12 @@ export interface ClientListener {
   clientDisconnected?(client: ConnectedClient, reason: string): void
 }
 
-/** How long a client counts as moving after a reconnect request. The Java connector takes up to five seconds to disconnect. */
+/** How long a client is considered to be moving after a reconnect request. The Java connector takes up to five seconds to disconnect. */
 const MOVE_TIMEOUT_MS = 10_000
 const NO_TAGS: ReadonlyMap<string, string> = new Map()
 const NO_CLIENTS: ReadonlySet<ConnectedClient> = new Set()
 
-/**
- * Tracks the clients that are connected to this node. One client id may have several open streams, in which case the newest stream's tags
- * apply.
- */
+/** Tracks the clients connected to this node. If one client id has several open streams, the tags of its newest stream apply. */
 export class ClientRegistry {
   readonly stats = { connects: 0, disconnects: 0, connectedMs: 0, longestMs: 0 }
   /** Maps each client to the monotonic time at which it connected. */
@@ -109,7 +106,7 @@ export class ClientRegistry {
     return this.#tagged.has(context)
   }
 
-  /** Updates `hasTags` when a local client or a remote handler is added (1) or removed (-1). */
+  /** Updates the count behind `hasTags`. `change` is 1 when a local client or remote handler is added, and -1 when it is removed. */
   countTags({ context, tags }: Pick<ConnectedClient, 'context' | 'tags'>, change: 1 | -1): void {
     if (tags.size === 0) return
     const count = (this.#tagged.get(context) ?? 0) + change

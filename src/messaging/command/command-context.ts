@@ -17,7 +17,7 @@ import {
   type RemoteCommandCaller
 } from './pending-command.js'
 
-/** Routes the commands of one context, and tracks each from its arrival to its response. */
+/** Routes the commands of one context, and tracks each command from its arrival until its response. */
 export class CommandContext extends RouterContext<CommandHandler, CommandHandlerStream> {
   /** The commands in progress by message id, in arrival order. */
   readonly pending = new Map<string, PendingCommand>()
@@ -44,7 +44,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return this.#admit(pending) && this.#route(pending) ? pending : undefined
   }
 
-  /** Queues a command for the handler that another node has selected. This node never reroutes such a command. */
+  /** Queues a command for the local handler that another node has selected. Only that node may reroute the command. */
   accept(handler: CommandHandlerStream, command: Buffer, caller: RemoteCommandCaller): void {
     const pending = this.#receive(command, caller)
     if (!handler.handles(pending.head.name)) caller.returned(pending)
@@ -57,7 +57,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     if (this.#recall(pending)) this.#remove(pending)
   }
 
-  /** Forwards a `CommandResponse` to its caller. A reconnecting client may respond on either of its streams, so any source is accepted. */
+  /** Forwards a `CommandResponse` to its caller. Any stream may send it, because a reconnecting client has an old and a new stream. */
   responded(from: Pick<CommandHandler, 'streamId'>, response: Buffer): void {
     const { clock, log, stats } = this.shared
     const { requestIdentifier, isError } = scanResponse(response)
@@ -80,7 +80,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     if (!pending.isAbandoned) caller(response)
   }
 
-  /** Reroutes a `Command` that `node` has returned because its handler left before delivery. */
+  /** Reroutes a `Command` that `node` has sent back because the selected handler left before the command was delivered. */
   returned(node: string, command: Buffer): void {
     const pending = this.pending.get(scanCommand(command).messageIdentifier)
     if (pending === undefined || pending.handler?.node !== node) return
@@ -95,7 +95,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     if (pending !== undefined && pending.handler?.node === node) this.#fail(pending, failure)
   }
 
-  /** Handles the loss of a stream or of a link to another node: reroutes the queued commands in order, then fails the delivered ones. */
+  /** Handles the loss of a stream or a peer link: reroutes the queued commands in order, then fails the delivered commands. */
   closeQueue(queue: PermitQueue<PendingCommand>, reason: string): void {
     for (const pending of queue.drain()) this.#reroute(pending)
     for (const pending of [...this.pending.values()].filter(({ handler }) => handler?.queue === queue)) {
@@ -162,7 +162,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return true
   }
 
-  /** Selects a handler, or holds the command for one that is expected. Returns false if the command has failed instead. */
+  /** Selects a handler, or holds the command until an expected handler registers. Returns false if the command has failed instead. */
   #route(pending: PendingCommand): boolean {
     const { head, command } = pending
     const handler = this.routes.select(head, command)
@@ -185,7 +185,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return outcome !== 'rejected' || this.#fail(pending, queueFull(pending.head.name, handler))
   }
 
-  /** Routes a command again after its handler has left. A command from another node is returned, so that its sender can reroute it. */
+  /** Reroutes a command whose handler has left. If the command came from another node, it is sent back so that node can reroute it. */
   #reroute(pending: PendingCommand): void {
     if (typeof pending.caller !== 'function') {
       if (this.#remove(pending) && !pending.isAbandoned) pending.caller.returned(pending)
@@ -197,14 +197,14 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     }
   }
 
-  /** Takes a command back from wherever it is waiting. Returns true if no response will arrive. */
+  /** Removes a command from its queue, or tries to cancel it if it has been delivered. Returns true if no response will arrive. */
   #recall(pending: PendingCommand): boolean {
     const { handler, isDelivered } = pending
     if (handler === undefined) return this.awaited.remove(pending)
     return isDelivered ? handler.cancel(pending) : handler.queue.remove(pending)
   }
 
-  /** Clients do not retry after "no handler" (AXONIQ-4000), so a stopping node returns AXONIQ-4003, which they may retry. */
+  /** Fails a command that has no handler. A stopping node uses AXONIQ-4003 instead of AXONIQ-4000, which clients do not retry. */
   #failUnhandled(pending: PendingCommand): false {
     const { name } = pending.head
     if (!this.shared.admission.isClosed)

@@ -4,15 +4,15 @@ import { CommandContext } from './command-context.js'
 import type { CommandHandlerStream } from './command-handler-stream.js'
 import type { CommandHandler, CommandReply, PendingCommand } from './pending-command.js'
 
-/** Forwards each command to one handler and the response to the caller, byte for byte. `CommandContext` does the routing. */
+/** Forwards each command to one handler, and the response to the caller. Both are sent unchanged. `CommandContext` does the routing. */
 export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerStream, CommandContext> {
   constructor(options: RouterOptions, deps: RouterDeps) {
     super(new RouterState('command', options, deps))
   }
 
   /**
-   * Routes a `Command`. `reply` receives exactly one `CommandResponse`, possibly before this method returns. Returns the command so
-   * that it can be abandoned, or undefined if it was rejected. Throws if the command is malformed or `Admission` rejects it.
+   * Routes a `Command`. `reply` receives exactly one `CommandResponse`, possibly before this method returns. Returns the pending command
+   * for use with `abandon`, or undefined if the command has already failed. Throws if the command is malformed or `Admission` rejects it.
    */
   dispatch(context: string, command: Buffer, reply: CommandReply): PendingCommand | undefined {
     return this.context(context).dispatch(command, reply)

@@ -6,14 +6,14 @@ import type { CommandHandler } from './pending-command.js'
 
 interface Route {
   readonly ring: HashRing<CommandHandler>
-  /** The members of the ring. */
+  /** The handlers on the hash ring. */
   handlers: readonly CommandHandler[]
 }
 
 /** The command routing table of one context. Selects a handler by tags, then by consistent hashing of the routing key. */
 export class CommandRoutes {
   readonly #routes = new Map<string, Route>()
-  /** Local handlers of a stopping node, by command name. They receive only the commands that work in progress needs. */
+  /** Local handlers of a stopping node, by command name. They receive only the commands needed to finish the work in progress. */
   readonly #retired = new Map<string, CommandHandler>()
 
   constructor(
@@ -22,7 +22,7 @@ export class CommandRoutes {
   ) {}
 
   add(command: string, handler: CommandHandler, loadFactor: number): void {
-    // A retired handler that registers again becomes active again. It must not be in both maps, because `remove` deletes from only one.
+    // Reactivate a retired handler that registers again. A handler must not be in both maps, because `remove` deletes from only one map.
     if (this.#retired.get(command) === handler) this.#retired.delete(command)
     const route = this.#routes.get(command) ?? { ring: new HashRing(), handlers: [] }
     this.#routes.set(command, route)
@@ -31,7 +31,7 @@ export class CommandRoutes {
     if (isNew) route.handlers = [...route.handlers, handler]
   }
 
-  /** Removes a handler from the route of a command. Returns true if it was the last one. */
+  /** Removes a handler from the route of a command. Returns true if it was the command's last handler. */
   remove(command: string, handler: CommandHandler): boolean {
     if (this.#retired.get(command) === handler)
       return this.#retired.delete(command) && !this.#routes.has(command)
@@ -48,7 +48,7 @@ export class CommandRoutes {
     return wasLast
   }
 
-  /** Returns the retired local handler of a command, which is still able to process it. */
+  /** Returns the retired local handler of a command. A retired handler is out of the route, but can still process the command. */
   retired(command: string): CommandHandler | undefined {
     return this.#retired.get(command)
   }
@@ -62,7 +62,7 @@ export class CommandRoutes {
     if (preferred.length === 1) return preferred[0]
     const isRestricted = preferred.length < route.handlers.length
     const owner = route.ring.find(head.routingKey, isRestricted ? new Set(preferred) : undefined)
-    // Handlers with weight 0 are not on the ring and serve only as a fallback. Ordering by stream id makes all nodes pick the same one.
+    // Handlers with weight 0 are not on the ring and serve only as a fallback. Ordering by stream id makes all nodes pick the same handler.
     return owner ?? preferred.reduce((one, other) => (one.streamId < other.streamId ? one : other))
   }
 

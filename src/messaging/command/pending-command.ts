@@ -15,7 +15,7 @@ export interface CommandHandler extends Handler {
 /** Called with the `CommandResponse`, exactly once unless the command is abandoned. */
 export type CommandReply = (response: Buffer) => void
 
-/** Another node that has selected a local handler for a command. That node replies to the client itself. */
+/** Another node that has forwarded a command to a handler on this node. The forwarding node sends the response to the client. */
 export interface RemoteCommandCaller {
   responded(response: Buffer): void
   failed(pending: PendingCommand, failure: Failure): void
@@ -43,7 +43,7 @@ export class PendingCommand {
     readonly receivedAtMs: number
   ) {}
 
-  /** Marks the command as delivered and hands over its bytes, which are not retained while the response is pending. */
+  /** Marks the command as delivered and returns its bytes. The bytes are not retained while the response is pending. */
   deliver(): Buffer {
     const { command } = this
     this.isDelivered = true

@@ -1,10 +1,8 @@
 const SMALL_BYTES = 16 * 1024
-/** Fraction of the budget that large messages may use. The rest is reserved for small messages, which most applications depend on. */
+/** Fraction of the budget that large messages may use. The rest is reserved for small messages, because most applications rely on them. */
 const LARGE_FRACTION = 0.75
 
-/**
- * Limits the total size of the messages of one kind that are in progress on this node. A limit on their count alone would not bound memory.
- */
+/** Limits the total size of the commands, or of the queries, in progress on this node. A count limit alone would not bound memory. */
 export class ByteBudget {
   readonly #byHolder = new Map<object, number>()
   #bytes = 0

@@ -20,7 +20,7 @@ export class PermitGranter {
     this.#issue(this.options.initial)
   }
 
-  /** Consumes one permit for a message that has reached its handler's queue, and renews the grant at the threshold. */
+  /** Consumes one permit for a message that has reached its handler's queue. Grants more permits when only `threshold` remain. */
   consume(): void {
     this.#remaining--
     if (this.#remaining <= this.options.threshold) this.#issue(this.options.renewal)

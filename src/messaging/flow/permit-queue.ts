@@ -8,16 +8,16 @@ export interface PermitQueueOptions<T> {
   readonly waitingMax: number
   /** Sends one item. Returns false to signal backpressure, after which nothing is sent until `resume`. */
   send(item: T): boolean
-  /** Called just before an item is sent. Returns true to drop the item without using a permit; any cleanup is up to its owner. */
+  /** Called just before an item is sent. Returns true to drop the item without using a permit. The queue's owner does any cleanup. */
   isObsolete?(item: T): boolean
-  /** Returns true if the item must be accepted even when the queue is full. The owner must bound the number of such items. */
+  /** Returns true if the item must be accepted even when the queue is full. The queue's owner must bound the number of these items. */
   isIndispensable?(item: T): boolean
 }
 
 /**
  * Permit-based flow control for one handler stream. Each item costs one permit. Without permits, items are queued by descending priority,
- * FIFO within a priority. Items are also queued during backpressure, because queued items can be counted and taken back, whereas items in
- * the transport's buffer cannot.
+ * FIFO within a priority. Items are also queued during backpressure: unlike items in the transport's buffer, queued items can be counted
+ * and removed.
  */
 export class PermitQueue<T> {
   readonly #waiting = new PriorityFifo<T>()
@@ -106,7 +106,7 @@ export class PermitQueue<T> {
     return this.#permits > 0 && !this.#hasBackpressure
   }
 
-  /** `send` may re-enter `offer` or `addPermits`. Only the outermost call runs this loop, which preserves the order. */
+  /** Sends queued items. `send` may re-enter `offer` or `addPermits`, so only the outermost call runs this loop, to preserve the order. */
   #deliverWaiting(): void {
     if (this.#isDelivering) return
     this.#isDelivering = true

@@ -4,11 +4,11 @@ import { DurationWindow } from '../../kernel/index.js'
 export interface MessageTimer {
   readonly context: string
   readonly request: string
-  /** The caller's client id. `target` is the handler's. */
+  /** The caller's client id. `target` is the handler's client id. */
   readonly source: string
   readonly target: string
   count: number
-  /** How many of the `count` messages the handler failed with an error. */
+  /** Number of messages, out of `count`, to which the handler responded with an error. */
   errors: number
   totalMs: number
   /** Recent latencies, for percentiles and the maximum. */
@@ -16,7 +16,7 @@ export interface MessageTimer {
 }
 
 const TIMERS_MAX = 10_000
-/** Longer keys are not recorded. Callers control the names, and the table retains them after the messages are gone. */
+/** Timers with longer keys are not recorded. This bounds memory, because callers choose the names and a timer outlives its messages. */
 const KEY_CHARACTERS_MAX = 2048
 
 /**

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 
-/** How long a departed handler is expected to come back. The Java connector takes up to five seconds to close its old connection. */
+/** How long to expect a departed handler to register again. The Java connector takes up to five seconds to close its old connection. */
 const EXPECTED_MS = 10_000
 /** Maximum time that one message waits for its handler. */
 const WAIT_MS = 5_000
@@ -15,11 +15,11 @@ interface Waiting<T> {
 }
 
 /**
- * Holds messages whose only handler is reconnecting, until it registers again. Callers do not retry after a "no handler" error, so without
- * this a rolling restart would lose these messages.
+ * Holds messages whose only handler is reconnecting, until the handler registers again. Callers do not retry after a "no handler" error, so
+ * a rolling restart would otherwise lose these messages.
  */
 export class AwaitedHandlers<T> {
-  /** Maps each message name to the monotonic deadline for its handler's return, in the order in which the handlers left. */
+  /** Maps each message name to the monotonic deadline for its handler to register again. Entries are in the order the handlers left. */
   readonly #expected = new Map<string, number>()
   readonly #waiting = new Map<T, Waiting<T>>()
   #discoveries = 0
@@ -27,7 +27,7 @@ export class AwaitedHandlers<T> {
 
   constructor(
     private readonly clock: Clock,
-    /** Called when an item stops waiting: because a handler may have registered, or because its time is up (`isLate`). */
+    /** Called when an item stops waiting, either because a handler may have registered or because the wait has timed out (`isLate`). */
     private readonly retry: (item: T, isLate: boolean) => void
   ) {}
 
@@ -50,7 +50,7 @@ export class AwaitedHandlers<T> {
       if (untilMs > nowMs) yield { name, remainingMs: untilMs - nowMs }
   }
 
-  /** Records that another node has yet to report its handlers. Until the matching `endDiscovery`, a handler is expected for every name. */
+  /** Records that another node has not reported its handlers yet. Until the matching `endDiscovery`, messages of any name may be held. */
   startDiscovery(): void {
     this.#discoveries++
   }
@@ -90,7 +90,7 @@ export class AwaitedHandlers<T> {
     this.#release(waiting => waiting.name === name)
   }
 
-  /** Passes all waiting items to `retry` as late, and accepts no new ones. */
+  /** Calls `retry` for all waiting items with `isLate` set, and stops accepting new items. */
   close(): void {
     this.#isClosed = true
     this.#release(() => true, true)

@@ -35,7 +35,7 @@ export function limitExceeded(message: string): Failure {
   return { code: 'AXONIQ-1900', message }
 }
 
-/** Returns the failure for the message `name`, which the handler's full queue has rejected. */
+/** Returns the failure for a message that was rejected because the handler's queue is full. `name` is the message name. */
 export function queueFull(name: string, { clientId, queue }: Handler): Failure {
   return limitExceeded(
     `The queue for handler ${clientId} is full (${queue.waiting} messages). Retry ${name} later.`

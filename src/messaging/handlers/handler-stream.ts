@@ -94,7 +94,7 @@ export abstract class HandlerStream extends Handler {
     else this.out.fail(error)
   }
 
-  /** The stream keeps the first client id that it receives. */
+  /** Sets the client id. The stream keeps the first id that it receives and ignores later ids. */
   #identify(clientId: string): void {
     if (this.streamId !== '') return
     this.clientId = clientId

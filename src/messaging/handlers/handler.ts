@@ -24,11 +24,11 @@ export interface HandlerRegistration {
   readonly componentName: string
   /** The handler's weight on the hash ring; 0 for queries. */
   readonly loadFactor: number
-  /** The most recently registered result name; empty for commands. */
+  /** The result type name from the most recent registration; empty for commands. */
   readonly resultName: string
 }
 
-/** Receives registration changes, in order. A changed load factor is reported as another addition. */
+/** Receives registration changes, in order. A changed load factor is reported by adding the registration again. */
 export interface HandlerListener {
   handlerAdded(registration: HandlerRegistration): void
   handlerRemoved(registration: HandlerRegistration): void
@@ -45,12 +45,12 @@ export interface HandlerOwner<H> {
   readonly kind: MessageKind
   /** The context name. */
   readonly name: string
-  /** Called for every registration request, including a repeated one for the same name. */
+  /** Called for every registration request, even if the handler has already registered the same name. */
   subscribed(handler: H, registration: HandlerRegistration): void
   unsubscribed(handler: H, registration: HandlerRegistration): void
 }
 
-/** A client stream that receives commands or queries. It is connected to this node (`HandlerStream`) or another (`RemoteHandler`). */
+/** A client stream that receives commands or queries. It is connected to this node (`HandlerStream`) or another node (`RemoteHandler`). */
 export abstract class Handler {
   abstract readonly clientId: string
   abstract readonly streamId: string
@@ -82,7 +82,7 @@ export abstract class Handler {
     return this.byName.has(name)
   }
 
-  /** Adds or replaces the registration for a name. All result names of one query count as a single registration. */
+  /** Adds or replaces the registration for a name. A query has a single registration, even if it has several result names. */
   register({ name, loadFactor, resultName = '' }: RegistrationRequest): void {
     const registration: HandlerRegistration = {
       kind: this.kind,

@@ -74,7 +74,7 @@ export abstract class MessageRouter<
     return this.byName.get(context)?.registrations() ?? []
   }
 
-  /** Prepares for shutdown: local handlers now receive only the messages that work in progress needs. The rest go to other nodes. */
+  /** Prepares for shutdown: local handlers receive only messages needed to finish the work in progress. Other nodes handle the rest. */
   retireHandlers(): void {
     for (const { streams, routes, awaited } of this.contexts()) {
       for (const stream of streams) {

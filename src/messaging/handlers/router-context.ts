@@ -13,15 +13,15 @@ export interface HandlerObserver {
 
 /** The part of a routing table that does not depend on how handlers are selected. */
 export interface RoutingTable<H> {
-  /** Removes a handler from the route of a name. Returns true if it was the last one. */
+  /** Removes a handler from the route of a message name. Returns true if it was the last handler for that name. */
   remove(name: string, handler: H): boolean
   /** Like `remove`, but keeps the handler as a fallback for messages that a stopping node still needs. */
   retire(name: string, handler: H): boolean
 }
 
 /**
- * Tracks the command handlers or the query handlers of one context. `CommandContext` and `QueryContext` add the routing and the
- * messages in progress. `H` is the type of any handler, `S` the type of a local one.
+ * Tracks the command handlers or the query handlers of one context. `CommandContext` and `QueryContext` add routing and track the messages
+ * in progress. `H` is the type of any handler, and `S` is the type of a local handler.
  */
 export abstract class RouterContext<
   H extends Handler = Handler,
@@ -60,13 +60,13 @@ export abstract class RouterContext<
   }
 
   unsubscribed(handler: H, registration: HandlerRegistration): void {
-    // Notify other nodes first, or they would select this handler again for the messages that it returns.
+    // Notify other nodes first. Otherwise they would select this handler again when its undelivered messages are sent back to them.
     if (handler.node === undefined)
       for (const observer of this.observers) observer.unsubscribed?.(handler, registration)
     const wasLast = this.routes.remove(registration.name, handler)
     this.shared.handlers.handlerRemoved(registration)
     if (wasLast && handler.isMoving) this.awaited.expect(registration.name)
-    // A paused queue belongs to a client that is moving. Its messages need another handler now, before its stream closes.
+    // A paused queue means that the client is moving to another node. Reroute its queued messages now, before its stream closes.
     if (handler.queue.isPaused) this.rerouteQueued(handler)
   }
 
@@ -88,9 +88,9 @@ export abstract class RouterContext<
   /** Fails the messages that have exceeded their timeout. */
   abstract expire(): void
   protected abstract createStream(out: OutboundStream): S
-  /** Adds a registration to the routing table, reports it to the topology, and dispatches the messages that were waiting for it. */
+  /** Adds a registration to the routing table, reports it to the topology, and dispatches the messages that were waiting for a handler. */
   protected abstract addRoute(handler: H, registration: HandlerRegistration): void
-  /** Finds other handlers for the messages that have not been delivered to this one yet. */
+  /** Reroutes the messages that are still queued for `handler`. */
   protected abstract rerouteQueued(handler: H): void
   /** Reroutes or fails all unfinished messages of a closed stream. */
   protected abstract releaseMessages(stream: S, reason: string): void

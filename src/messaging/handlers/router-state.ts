@@ -41,7 +41,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly admission: Admission
   readonly stats: MessageStats
   readonly budget: ByteBudget
-  /** Number of messages between `acquire` and `release`. */
+  /** Number of messages that have been passed to `acquire` but not yet to `release`. */
   inProgress = 0
 
   constructor(

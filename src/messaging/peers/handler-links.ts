@@ -29,8 +29,8 @@ export class HandlerLinks {
   /** The timeouts for nodes that have not reported their handlers yet, by context and node. */
   readonly #discoveryTimeouts = new Map<string, Timer>()
   /**
-   * The (context, node) pairs for which handler discovery has started. Discovery runs once per pair; `AwaitedHandlers` covers handlers that
-   * are lost later.
+   * The (context, node) pairs for which handler discovery has started. Discovery runs only once per pair. If a handler disconnects later,
+   * `AwaitedHandlers` waits for it instead.
    */
   readonly #discoveryStarted = new Set<string>()
   #isWithdrawn = false
@@ -121,8 +121,8 @@ export class HandlerLinks {
   }
 
   /**
-   * Starts waiting for a node's handlers, even before the node is connected, because a message without a known handler may be meant for one
-   * of them.
+   * Starts waiting for a node to report its handlers, even before the node is connected. Until then, a message without a known handler is
+   * held, because its handler may be on that node.
    */
   #startDiscovery(context: string, node: string): void {
     const key = linkKey(context, node)

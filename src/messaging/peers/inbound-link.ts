@@ -48,7 +48,7 @@ export class InboundLink implements StreamListener, ClientListener {
     clients.addListener(this)
     this.#commandPermits.start()
     this.#queryPermits.start()
-    // A node that has just started did not see these handlers leave, and would fail their messages instead of holding them.
+    // Report the handlers that are expected to return. A newly started peer did not see them leave, so it would not hold their messages.
     for (const { kind, awaited } of [commands.context(call.context), queries.context(call.context)]) {
       for (const expected of awaited.expected())
         this.#output.sendJson<ExpectedJson>(RECORD_KINDS.expected, 0, { kind, ...expected })

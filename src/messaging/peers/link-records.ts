@@ -5,13 +5,13 @@ import type { MessageKind } from '../handlers/handler.js'
 /** The kinds of record that are exchanged on a link. The numbers are part of the peer protocol and must never change their meaning. */
 export const RECORD_KINDS = {
   // Kinds below 32 are sent by the node that hosts the handlers.
-  /** Describes a handler stream. Precedes all other records about it, and is repeated when its tags change. Body: `HandlerJson`. */
+  /** Describes a handler stream. Sent before any other record about the stream, and again when its tags change. Body: `HandlerJson`. */
   handler: 1,
   /** A registration was added. Body: `RegistrationRequest` as JSON. */
   added: 2,
   /** A registration was removed. Body: `RemovalJson`. */
   removed: 3,
-  /** The stream has closed. Every message sent to it is still completed or returned. Body: the reason. */
+  /** The stream has closed. Each message that was sent to the stream still gets an outcome or is sent back. Body: the reason. */
   handlerClosed: 4,
   /** All existing handlers have been reported. */
   ready: 5,
@@ -35,7 +35,7 @@ export const RECORD_KINDS = {
   subscriptionResponse: 14,
   /** The node has ended a subscription query. Body: `FailureJson`. */
   subscriptionEnded: 15,
-  /** The node is about to stop. It has reported all its registrations as removed and will offer no new ones. */
+  /** The node is about to stop. It has reported all its registrations as removed and will report no new registrations. */
   withdrawn: 16,
   /** The last handler for a name left before the link opened, and is expected to return. Precedes `ready`. Body: `ExpectedJson`. */
   expected: 17,
@@ -87,7 +87,7 @@ export interface FailureJson {
   readonly id: string
   readonly code: string
   readonly message: string
-  /** Queries only: whether the query ends for all its handlers. */
+  /** Queries only: whether the failure ends the query for all its handlers, rather than for one handler. */
   readonly isRefused?: boolean
 }
 

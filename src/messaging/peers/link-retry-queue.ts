@@ -1,11 +1,11 @@
 const PROBES_MAX = 16
 
 /**
- * Closed links that are waiting to be reopened. A starting node rejects every link, and retrying all of them at once would slow its
- * startup. Only a few links per node are therefore retried at a time, until the node accepts one.
+ * Closed links that are waiting to be reopened. A peer rejects every link while it is starting, and retrying all links at once would slow
+ * its startup. Only a few links per peer are therefore retried at a time, until the peer accepts a link.
  */
 export class LinkRetryQueue {
-  /** The contexts of the closed links by node, in the order in which they closed. No set is empty. */
+  /** For each node, the contexts whose links have closed, in closing order. No set is empty. */
   readonly #byNode = new Map<string, Set<string>>()
 
   add(context: string, node: string): void {
@@ -16,7 +16,7 @@ export class LinkRetryQueue {
     return this.#byNode.get(node)?.has(context) === true
   }
 
-  /** Releases the `PROBES_MAX` oldest links of each node for another attempt. */
+  /** Removes the `PROBES_MAX` oldest links of each node from the queue, so that they are retried. */
   releaseProbes(): void {
     for (const [node, contexts] of this.#byNode) {
       for (const context of [...contexts].slice(0, PROBES_MAX)) contexts.delete(context)

@@ -17,7 +17,7 @@ export class OfferedCommandHandlers implements RemoteCommandCaller {
     context.observers.add(streams)
   }
 
-  /** Queues a `Command` for the stream with this number, or sends it back if that stream has closed in the meantime. */
+  /** Queues a `Command` for the stream with this number. If that stream has already closed, sends the command back to the other node. */
   receive(number: number, command: Buffer): void {
     const stream = this.streams.find(number)
     if (stream instanceof CommandHandlerStream) this.context.accept(stream, command, this)
@@ -43,7 +43,7 @@ export class OfferedCommandHandlers implements RemoteCommandCaller {
     this.streams.output.sendJson(RECORD_KINDS.commandFailed, 0, failure)
   }
 
-  /** Abandons all commands of the other node after the link has closed. That node sends errors to their callers itself. */
+  /** Abandons all commands from the other node after the link has closed. The other node reports the errors to the callers. */
   close(): void {
     this.context.observers.delete(this.streams)
     for (const messageId of this.context.pending.keys()) this.abandon(messageId)

@@ -37,7 +37,7 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
     const body = message.subarray(start, end)
     const stream = this.streams.find(number)
     if (!(stream instanceof QueryHandlerStream)) {
-      // The stream has closed in the meantime: send a query back, and drop anything else.
+      // The stream has already closed. Send a query back to the other node, and drop any other message.
       if (field === FIELDS.query)
         this.streams.output.sendText(
           RECORD_KINDS.queryReturned,
@@ -90,7 +90,7 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
     this.context.active.ended(query)
   }
 
-  /** Cancels all queries of the other node after the link has closed. That node sends errors to their callers itself. */
+  /** Cancels all queries from the other node after the link has closed. The other node reports the errors to the callers. */
   close(): void {
     this.context.observers.delete(this.#subscriptions)
     this.context.observers.delete(this.streams)

@@ -46,13 +46,13 @@ export class OfferedStreams implements HandlerObserver {
     this.output.sendText(RECORD_KINDS.handlerClosed, number, reason)
   }
 
-  /** Describes the streams of a client again, because its tags may have changed. */
+  /** Sends a new `handler` record for each stream of a client, because the client's tags may have changed. */
   describeClient(clientId: string): void {
     for (const [stream, number] of this.#numbers)
       if (stream.clientId === clientId) this.#describe(stream, number)
   }
 
-  /** Reports all registrations as removed and stops reporting new ones, because this node is about to stop. */
+  /** Reports all registrations as removed and stops reporting new registrations, because this node is about to stop. */
   withdraw(): void {
     for (const stream of this.#numbers.keys()) {
       for (const registration of stream.registrations) this.unsubscribed(stream, registration)

@@ -11,7 +11,7 @@ import { RemoteClients } from './remote-clients.js'
 export interface PeerMessagingDeps extends Components {
   readonly calls: NodeCalls
   readonly processors: ProcessorReports
-  /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
+  /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */
   readonly instructMs: number
 }
 

@@ -12,7 +12,7 @@ export interface PeerOptions {
   readonly unsentBytesMax: number
   /** Delay before this node first polls the other nodes for their client counts. */
   readonly loadDelayMs: number
-  /** Interval between those polls. */
+  /** Interval between polls for client counts. */
   readonly loadIntervalMs: number
   readonly balancing: BalancingOptions
 }

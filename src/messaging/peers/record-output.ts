@@ -4,14 +4,14 @@ import { encodeRecord, type RecordKind } from './link-records.js'
 
 const EMPTY = Buffer.alloc(0)
 /**
- * Limit on unsent bytes for query responses, as a multiple of `unsentBytesMax`. The connection is closed at twice `unsentBytesMax`, so this
- * leaves headroom for command responses.
+ * Number of unsent bytes at which query responses are rejected, as a multiple of `unsentBytesMax`. The connection is closed at twice
+ * `unsentBytesMax`, so this factor leaves headroom for command responses.
  */
 const RESPONSES_FACTOR = 1.5
 
 /** Writes records to a link, and tracks its unsent bytes. */
 export class RecordOutput extends BoundedOutput<Pick<OutboundStream, 'write'>> {
-  /** Whether too many bytes are unsent to accept more query responses. `isFull` is the lower limit for subscription query messages. */
+  /** Whether too many bytes are unsent to accept more query responses. Subscription query messages use a lower limit; see `isFull`. */
   get isFullOfResponses(): boolean {
     return this.exceeds(RESPONSES_FACTOR)
   }

@@ -14,7 +14,7 @@ export interface RemoteQueryCaller {
   completed(handler: QueryHandler, queryId: string): void
   /** Called if the handler left before the query was delivered. */
   returned(handler: QueryHandler, queryId: string): void
-  /** Reports a failure. If `isRefused`, the query ends for all its handlers, not just this one. */
+  /** Reports a failure. If `isRefused` is set, the query ends for all its handlers, not only for `handler`. */
   failed(handler: QueryHandler, queryId: string, failure: Failure, isRefused: boolean): void
   /** Called when no local handler is processing the query any longer. */
   ended(query: RemoteCallerQuery): void
@@ -93,15 +93,15 @@ export class RemoteCallerQuery extends RunningQuery {
     this.#endIfFinished()
   }
 
-  /** Fails a target whose responses would otherwise overflow the connection, which all messages between the two nodes share. */
+  /** Fails a target on a congested link. Its responses could overflow the connection that all traffic between the nodes shares. */
   #failCongested(target: HandlerTarget): void {
     target.cancel()
     this.targetFailed(target, linkCongested(this.head))
   }
 
   /**
-   * Falls back to matching by client id, because a reconnecting client may respond on its other stream. A handler that has already
-   * completed the query is never matched to another target, because applications with the same configuration can share a client id.
+   * Finds the unfinished target of a handler. A handler without a target is matched by client id, because a reconnecting client may respond
+   * on its other stream. A handler with a finished target gets no such fallback, because separate applications can share a client id.
    */
   #targetOf(handler: QueryHandler): HandlerTarget | undefined {
     const own = this.targets.findLast(target => target.handler === handler)

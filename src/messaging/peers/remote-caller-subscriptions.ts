@@ -21,7 +21,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   forward(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''
     if (!this.#announced.has(id) && this.subscriptions.isInUse(id)) {
-      // No request may reach the handler, which would apply it to the subscription query that owns the id.
+      // Another subscription query already uses this id. Forward nothing, because the handler would apply the request to that query.
       const reason = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       if (request?.$case === 'subscribe') this.#reportEnded(id, 'AXONIQ-5007', reason)
       return
@@ -32,8 +32,8 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   }
 
   /**
-   * Forwards a response to the other node. Updates are not buffered for a slow node: the subscription query ends instead, and its
-   * subscriber may subscribe again.
+   * Forwards a response to the other node. If that node is too slow, the subscription query ends rather than buffering updates. The
+   * subscriber may then subscribe again.
    */
   responded(handler: QueryHandler, id: string, response: Buffer): void {
     const { output } = this.streams

@@ -36,7 +36,7 @@ interface ReconnectRequest {
 export interface RemoteClientsDeps extends Pick<Components, 'served' | 'platform'> {
   readonly rpc: RpcClient
   readonly processors: ProcessorReports
-  /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
+  /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */
   readonly instructMs: number
 }
 
@@ -76,7 +76,7 @@ export class RemoteClients implements RemoteProcessors {
     return [...responses.values()].includes(true)
   }
 
-  /** Returns the rpc methods that serve the same requests from other nodes for this node's clients. */
+  /** Returns the rpc methods through which other nodes collect reports from this node's clients and send instructions to them. */
   methods(): readonly UnaryMethod[] {
     const { platform, processors } = this.deps
     return [

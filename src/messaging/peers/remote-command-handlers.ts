@@ -7,7 +7,7 @@ import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handl
 /** Command responses from another node do not identify their handler stream. */
 const UNKNOWN_STREAM = { streamId: '' }
 
-/** Sends commands to the handlers on another node, and processes that node's records about them. */
+/** Sends commands to the handlers on another node, and processes the link records about those commands and handlers. */
 export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler> {
   readonly queue: PermitQueue<PendingCommand>
 
@@ -37,7 +37,7 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
     const handler = this.handlers.get(record.handler)
     if (handler === undefined) return false
     if (record.kind === RECORD_KINDS.handlerClosed) {
-      // Commands in flight need no cleanup: the other node completes or returns each of them.
+      // Commands in flight need no cleanup: the other node either completes each command or sends it back.
       this.detach(handler)
       this.handlers.delete(handler.number)
     } else this.updateRegistrations(handler, record)

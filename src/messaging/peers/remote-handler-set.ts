@@ -53,7 +53,7 @@ export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
   /** The handlers by their number on the link. */
   protected readonly handlers = new Map<number, H>()
 
-  /** Adds a new handler, or updates the tags of a known one. */
+  /** Adds a new handler, or updates the tags of an existing handler. */
   describe(number: number, description: HandlerJson): void {
     const { clients } = this.context.shared
     const existing = this.handlers.get(number)

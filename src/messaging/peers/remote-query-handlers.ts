@@ -5,7 +5,7 @@ import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/quer
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
 
-/** Sends queries to the handlers on another node, and processes that node's records about them. */
+/** Sends queries to the handlers on another node, and processes the link records about those queries and handlers. */
 export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
   readonly queue: PermitQueue<QueuedInstruction>
 
@@ -17,7 +17,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.queue = new PermitQueue<QueuedInstruction>({
       waitingMax: link.waitingMax,
       isObsolete: instruction => instruction.isObsolete(),
-      // A lost cancellation would leave its query on the other node forever. At most one such instruction is queued per delivered query.
+      // Losing a cancellation would leak its query on the other node. These instructions are bounded: at most one per delivered query.
       isIndispensable: instruction => !(instruction instanceof HandlerTarget),
       send: instruction => this.#send(instruction)
     })
@@ -85,7 +85,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.context.subscriptions.handlerClosed(handler, reason)
   }
 
-  /** A closed handler keeps its number while it has queries in flight, because the other node still completes or returns each. */
+  /** Removes the closed handlers that have no queries in flight. Until then, the other node still sends records with their numbers. */
   #pruneClosed(): void {
     for (const [number, { isClosed, tasks }] of this.handlers) {
       if (isClosed && tasks.size === 0) this.handlers.delete(number)

@@ -8,7 +8,7 @@ export interface ClientNode {
   readonly hostName: string
   readonly grpcPort: number
   readonly httpPort: number
-  /** Whether the node is reachable from this one. Always true for this node itself. */
+  /** Whether this node can reach the described node. Always true in the entry for this node. */
   readonly connected: boolean
   readonly tags: Readonly<Record<string, string>>
 }
@@ -52,7 +52,7 @@ export class ServedContexts {
     return this.#isInCluster
   }
 
-  /** Returns the connected nodes that serve clients of a context, including this one, or undefined if the context does not exist. */
+  /** Returns the connected nodes that serve clients of a context, including this node. Returns undefined for an unknown context. */
   nodesOf(context: string): readonly ClientNode[] | undefined {
     return this.#contexts.get(context)?.filter(({ connected }) => connected)
   }

@@ -4,7 +4,7 @@ export interface NodeCandidate {
   readonly tags: Readonly<Record<string, string>>
   /** Number of clients of the context that are connected to the node. */
   clients: number
-  /** How many of those clients are instances of the same component as the client being placed. */
+  /** Number of `clients` that are instances of the same component as the client being assigned. */
   readonly sameComponent: number
 }
 

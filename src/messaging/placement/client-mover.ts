@@ -4,7 +4,7 @@ import type { Components } from '../components.js'
 /** How long a client may take to finish its current work. After that, it is asked to reconnect regardless. */
 const FINISH_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 20
-/** If a client is still connected this long after the reconnect request, delivery to it resumes. */
+/** If a client is still connected this long after the reconnect request, the server resumes delivering messages to it. */
 const RESUME_AFTER_MS = 10_000
 
 export type ClientMoverDeps = Pick<Components, 'clock' | 'clients' | 'commands' | 'queries' | 'platform'>

@@ -57,7 +57,7 @@ export class ClientPlacement {
     const others = nodes.filter(({ name }) => name !== node)
     const ready = others.filter(({ name }) => loads?.acceptsClients(name) === true)
     const local = admission.isLeaving ? [] : nodes.filter(({ name }) => name === node)
-    // If no node is known to be ready, consider all other nodes: this one may have just started and not polled them yet.
+    // If no node is known to be ready, consider all other nodes. This node may have just started and not yet polled them.
     const candidates = local.length + ready.length > 0 ? [...local, ...ready] : others
     return candidates.map(candidate => {
       const counts = candidate.name === node ? countClients(clients) : (loads?.countsOf(candidate.name) ?? [])

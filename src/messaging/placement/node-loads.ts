@@ -19,7 +19,7 @@ export interface NodeLoad {
 
 /** The rpc that returns a node's client counts. */
 export const LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
-/** How long to count a client against the node that it was directed to. After that, the node's own report includes the client. */
+/** How long a redirected client is added to the load of its target node. After this time, the target's own report includes the client. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
 
@@ -80,7 +80,7 @@ export class NodeLoads {
     this.#expected.push({ node, context, untilMs: nowMs + EXPECTED_MS })
   }
 
-  /** Records that one of the expected clients has connected to the node, which now counts the client itself. */
+  /** Records that an expected client has connected to `node`. From now on, that node's own report includes the client. */
   arrived(node: string, context: string): void {
     const index = this.#expected.findIndex(client => client.node === node && client.context === context)
     if (index >= 0) this.#expected.splice(index, 1)
@@ -101,7 +101,7 @@ export class NodeLoads {
     const before = new Map(this.#loads)
     const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
     for (const [node, load] of responses) {
-      // Ignore a stale response: the node may have announced its shutdown, or disconnected, while the broadcast waited for others.
+      // Ignore a stale response. The node may have announced its shutdown or disconnected while the broadcast waited for other nodes.
       if (this.#loads.get(node) === before.get(node)) this.#loads.set(node, load)
     }
   }

@@ -13,7 +13,7 @@ export function supportsInstructionResults(version: string): boolean {
   return matchesAny(version, RESULT_VERSIONS)
 }
 
-/** The last number of a requirement is a minimum; the numbers before it must match exactly. */
+/** Returns whether a version meets any requirement. A requirement's last number is a minimum; its other numbers must match exactly. */
 function matchesAny(version: string, requirements: readonly string[]): boolean {
   const actual = parse(version)
   if (actual === undefined) return false

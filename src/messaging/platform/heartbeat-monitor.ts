@@ -9,7 +9,7 @@ export interface HeartbeatOptions {
   readonly sendInitialDelayMs: number
   readonly checkIntervalMs: number
   readonly checkInitialDelayMs: number
-  /** How long a client may go without a heartbeat before it is disconnected. Applies only once it has sent its first. */
+  /** How long a client may go without a heartbeat before it is disconnected. Applies only after the client's first heartbeat. */
   readonly timeoutMs: number
 }
 
@@ -50,7 +50,7 @@ export class HeartbeatMonitor {
     }
   }
 
-  /** A late check means that this process was stalled and may have unread heartbeats, so that check is skipped. */
+  /** Detects timed-out clients. A check that runs late is skipped, because this process was stalled and may have unread heartbeats. */
   #check(): void {
     const nowMs = this.clock.monotonicMs()
     const isLate =

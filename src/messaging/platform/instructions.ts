@@ -12,7 +12,7 @@ export function encodeInstruction(request: InstructionRequest, instructionId = '
   return encodeMessage(PlatformOutboundInstruction, { request, instructionId })
 }
 
-/** The outcome of an instruction. `accepted` means that an older client has received it but cannot report the result. */
+/** The outcome of an instruction. `accepted` means that the client received the instruction, but is too old to report a result. */
 export type InstructionOutcome = 'success' | 'accepted'
 
 /** A platform stream that can receive instructions. */
@@ -90,9 +90,7 @@ export class Instructions {
     this.#recordResponse(instructionId, target, success ? 'success' : toServerError(target, error))
   }
 
-  /**
-   * Processes an ack. Older clients send nothing else. Newer clients also send a result, so their ack matters only if it reports a failure.
-   */
+  /** Processes an ack. For older clients, the ack is final. Newer clients also send a result, so only a failure ack matters. */
   ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
     if (!success) this.#recordResponse(instructionId, target, toServerError(target, error))
     else if (!supportsInstructionResults(target.version))

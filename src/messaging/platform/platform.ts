@@ -64,7 +64,7 @@ export class Platform {
     return this.deps.instructions.send(targets, request)
   }
 
-  /** Asks a client to reconnect, in one context or in all. Returns false if the client is not connected to this node. */
+  /** Asks a client to reconnect, in one context or in all contexts. Returns false if the client is not connected to this node. */
   requestReconnect(clientId: string, reason: string, context?: string): boolean {
     let isConnected = false
     for (const session of this.#sessions) {
@@ -90,8 +90,8 @@ export class Platform {
   }
 
   /**
-   * Disconnects a client whose heartbeat has timed out, including its handler streams. If the client has reconnected in the meantime, its
-   * handler streams are left open, because they may belong to the new connection; the old ones end with their transport.
+   * Disconnects a client whose heartbeat has timed out, including its handler streams. If the client has already reconnected, its handler
+   * streams stay open, because they may belong to the new connection. The old streams end when their connection closes.
    */
   #heartbeatTimedOut(session: ClientSession): void {
     const { client } = session

@@ -14,7 +14,7 @@ export interface TopologySubscriber {
 
 /**
  * Publishes the handler topology to subscribers: first a full list, then every change in order. Changes are not buffered for a slow
- * subscriber; it receives a new full list when its transport has drained.
+ * subscriber. Instead, the subscriber receives a new full list when its transport has drained.
  */
 export class Topology implements HandlerListener {
   readonly #directories: HandlerDirectory[] = []

@@ -34,8 +34,8 @@ export const BALANCING_STRATEGIES: readonly { readonly name: string; readonly la
 ]
 
 /**
- * Lists and controls the event processors that clients report. The clients do the actual work: an operation sends them instructions and
- * completes when they have responded. Operations reject with a `ServerError`.
+ * Lists and controls the event processors that clients report. Each operation sends instructions to the clients, which do the actual work,
+ * and completes when the clients have responded. Operations reject with a `ServerError`.
  */
 export class EventProcessors {
   constructor(
@@ -56,7 +56,7 @@ export class EventProcessors {
     return { statuses: processorStatuses([...this.infos.all(), ...reports], silent), silent }
   }
 
-  /** Returns the event processors that a component runs. Each includes all its instances, even those of other components. */
+  /** Returns the event processors that a component runs. Each status lists all instances, including those in other components. */
   async ofComponent(component: string): Promise<ProcessorStatus[]> {
     const all = await this.list()
     return all.filter(({ instances }) => instances.some(({ client }) => client.componentName === component))
@@ -80,7 +80,7 @@ export class EventProcessors {
     })
   }
 
-  /** Merges the smallest segment with its sibling, which all other clients are first asked to release. */
+  /** Merges the smallest segment with its sibling. First asks all other clients to release the sibling. */
   async merge(processor: ProcessorIdentity): Promise<InstructionOutcome> {
     const status = await this.#get(processor)
     const segment = this.#pick(status, (one, other) => one.onePartOf > other.onePartOf)
@@ -164,7 +164,7 @@ export class EventProcessors {
     return (await Promise.all(results)).includes('accepted') ? 'accepted' : 'success'
   }
 
-  /** Returns the status of an event processor. Throws if any node did not respond, because its clients may own some of the segments. */
+  /** Returns the status of an event processor. Throws if any node did not respond, because that node's clients may own segments. */
   async #get(processor: ProcessorIdentity): Promise<ProcessorStatus> {
     const { statuses, silent } = await this.gather()
     if (silent.length > 0) {
@@ -176,7 +176,7 @@ export class EventProcessors {
     throw new ServerError('AXONIQ-2800', `No connected client runs ${describe(processor)}.`)
   }
 
-  /** Returns the preferred claimed segment. Ties go to the highest segment id. */
+  /** Returns the claimed segment that ranks first according to `isPreferred`. Ties go to the highest segment id. */
   #pick(
     status: ProcessorStatus,
     isPreferred: (one: ClaimedSegment, other: ClaimedSegment) => boolean

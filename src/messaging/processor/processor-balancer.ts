@@ -27,8 +27,8 @@ interface Imbalance {
 
 /**
  * Keeps the segments of event processors evenly spread across their clients. Moving a segment interrupts it for several seconds, so an
- * imbalance must persist for two rounds before the balancer acts. If the same imbalance remains, for example because a client cannot claim
- * segments, the balancer backs off exponentially.
+ * imbalance must persist for two rounds before the balancer acts. If the same imbalance remains after an attempt, for example because a
+ * client cannot claim segments, the balancer backs off exponentially.
  */
 export class ProcessorBalancer {
   readonly stats = { attempts: 0, failures: 0 }

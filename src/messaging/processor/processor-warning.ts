@@ -1,4 +1,4 @@
-/** A problem with the segments of a streaming event processor, or a gap in the information about them. */
+/** A warning about a streaming event processor: its segments have a problem, or the information about them is incomplete. */
 export interface ProcessorWarning {
   readonly kind: 'silentNode' | 'claimedTwice' | 'unclaimed'
   readonly message: string

@@ -17,7 +17,7 @@ interface Share extends BalanceInstance {
   readonly segmentIds: number[]
 }
 
-/** Returns the moves that balance an event processor. Skips clients on which it is paused, because they would not claim anything. */
+/** Returns the moves that balance an event processor. Skips paused instances, because they would not claim any segments. */
 export function planSegmentMoves({ instances }: ProcessorStatus): SegmentMove[] {
   return threadNumberMoves(
     instances
@@ -38,7 +38,7 @@ export function threadNumberMoves(instances: readonly BalanceInstance[]): Segmen
   return moves
 }
 
-/** Moves one segment from the most loaded client to the least loaded. Each move reduces the imbalance, so the process terminates. */
+/** Moves one segment from the most loaded client to the least loaded client. Each move reduces the imbalance, so planning terminates. */
 function nextMove(shares: Share[]): SegmentMove | undefined {
   shares.sort(
     (one, other) => one.segmentIds.length - other.segmentIds.length || other.capacity - one.capacity

@@ -45,7 +45,7 @@ export class ActiveQueries implements QueryOwner {
     }
     const { unsentBytesMax, waitMs } = this.shared.options
     const output = new BoundedOutput(caller, unsentBytesMax)
-    // Copy the request: it is a slice of a larger receive buffer, all of which would otherwise stay in memory for the query's lifetime.
+    // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the query's lifetime.
     const query = new ActiveQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
     this.#add(query)
     if (registrations.length > 0) query.dispatch(registrations)
@@ -85,7 +85,7 @@ export class ActiveQueries implements QueryOwner {
     if (query instanceof ActiveQuery) query.returned(handler)
   }
 
-  /** Processes an error that another node reports for one of its handlers. If `isRefused`, the query ends for all handlers. */
+  /** Processes an error that another node reports for one of its handlers. If `isRefused` is set, the query ends for all handlers. */
   fail(handler: QueryHandler, requestId: string, failure: Failure, isRefused: boolean): void {
     const query = this.#queries.get(requestId)
     if (!(query instanceof ActiveQuery)) return
@@ -163,7 +163,7 @@ export class ActiveQueries implements QueryOwner {
     if (this.awaited.waiting > 0 && query instanceof ActiveQuery) this.awaited.remove(query)
   }
 
-  /** Tries again to route a query that had no handler. If `isLate`, the query has waited too long and fails. */
+  /** Tries again to route a query that had no handler. If `isLate` is set, the query has waited too long and fails. */
   retry(query: ActiveQuery, isLate: boolean): void {
     const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
     if (registrations.length > 0) query.dispatch(registrations)

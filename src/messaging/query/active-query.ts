@@ -13,7 +13,7 @@ export interface QueryOwner {
   randomId(): string
   /** Called when a handler has completed the query. */
   handlerCompleted(query: ActiveQuery, target: HandlerTarget, durationMs: number): void
-  /** Called when a handler has responded with an error. Returns the response that the query may retain for its caller. */
+  /** Called when a handler has responded with an error. Returns the error response in a form that fits the memory budget. */
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer
   /** Called when the server has generated an error response. */
   failed(code: ErrorCode): void
@@ -138,7 +138,7 @@ export class ActiveQuery extends RunningQuery {
       this.#offer(next)
       return
     }
-    // A handler that left before delivery is simply dropped. If it was the last one, the query needs to be routed again.
+    // No other instance can replace the handler, so drop its target. If that was the last target, route the query again.
     this.targets = others
     if (others.length > 0) this.#targetFinished()
     else this.#owner.retry(this, false)
@@ -155,7 +155,7 @@ export class ActiveQuery extends RunningQuery {
     if (!target.offer()) this.reject(queueFull(this.head.query, target.handler))
   }
 
-  /** The first handler to respond successfully becomes the only source of a streaming query; the others are cancelled. */
+  /** Returns whether to forward a handler's response. A streaming query keeps the first handler that succeeds and cancels the rest. */
   #isFromSource(stream: QueryHandler, isError: boolean): boolean {
     const target = this.#targetOf(stream)
     if (target === undefined || target.isFinished) return false
@@ -169,7 +169,7 @@ export class ActiveQuery extends RunningQuery {
     return true
   }
 
-  /** Falls back to matching by client id, because a reconnecting client may respond on its other stream. */
+  /** Finds the target of a handler. Falls back to the client id, because a reconnecting client may respond on its other stream. */
   #targetOf(stream: QueryHandler): HandlerTarget | undefined {
     let sameClient: HandlerTarget | undefined
     for (const target of this.targets) {

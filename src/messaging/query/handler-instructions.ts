@@ -9,14 +9,14 @@ const REQUEST_ID_FIELD = 1
 const QUERY_REFERENCE_FIELD = 1
 
 /**
- * The priority of cancellations and flow control instructions, which go ahead of everything else in the queue. They are offered only after
- * their query has been sent, so they cannot overtake it.
+ * The priority of cancellations and flow control instructions, which go ahead of everything else in the queue. An instruction cannot
+ * overtake its own query, because it is queued only after that query has been sent.
  */
 export const INSTRUCTION_PRIORITY = Number.POSITIVE_INFINITY
 
 /** Number of responses that each handler may send initially. */
 export const INITIAL_PERMITS = 32
-/** Number of further responses that a handler is granted each time that many have been forwarded. */
+/** Each time this many responses have been forwarded, the handler is granted the same number of new permits. */
 export const RENEWAL_PERMITS = 24
 
 /** Encodes the `QueryProviderInbound` that delivers a query to a handler, with the timeout set to the remaining time. */
@@ -82,7 +82,7 @@ function reference(requestId: string): Buffer {
   return wrapMessage(REQUEST_ID_FIELD, Buffer.from(requestId))
 }
 
-/** Pre-encoded, because almost every query needs only these two values. */
+/** Pre-encoded permit counts. Almost every query needs only the initial count and the renewal count. */
 const ENCODED_PERMITS = new Map(
   [INITIAL_PERMITS, RENEWAL_PERMITS].map(permits => [permits, encodePermits(permits)])
 )

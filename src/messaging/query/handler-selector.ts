@@ -6,9 +6,9 @@ export interface HandlerSelector {
   next(candidates: readonly QueryRegistration[]): QueryRegistration | undefined
 }
 
-/** Every nth query is assigned round-robin. Otherwise a slow instance would never be measured again. */
+/** One in this many queries is assigned round-robin. Otherwise the latency of a slow instance would never be measured again. */
 const MEASURE_EVERY = 20
-/** Instances within this margin of the fastest one are considered equally fast and are used round-robin. */
+/** Instances within this margin of the lowest expected latency are considered equally fast and are used round-robin. */
 const SLACK_FACTOR = 1.25
 const SLACK_MS = 1
 

@@ -20,7 +20,7 @@ export interface TargetQuery {
 
 type TargetState = 'waiting' | 'delivered' | 'finished'
 
-/** Tracks one query at one handler, from when it is offered until the handler has completed it. */
+/** Tracks one query at one handler, from the time the query is queued until the handler has completed it. */
 export class HandlerTarget implements QueuedInstruction, HandlerTask {
   /** Whether the handler has responded with an error. */
   hasFailed = false
@@ -62,7 +62,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     return true
   }
 
-  /** Allows the handler to send `permits` more responses. The permits are not sent until the query itself has been. */
+  /** Allows the handler to send `permits` more responses. The permits are held back until the query has been sent. */
   grant(permits: number): void {
     if (this.#state === 'finished') return
     this.#flowControl.permits += permits

@@ -29,7 +29,7 @@ export interface HandlerTask {
   readonly registration: { readonly query: string }
   /** Whether the query has yet to be delivered to the handler. */
   readonly isWaiting: boolean
-  /** Returns the query for rerouting, because the handler left before delivery. */
+  /** Hands the query back for rerouting, because the handler left before the query was delivered. */
   returned(): void
   /** Fails the task because the connection to the handler was lost. */
   handlerLost(reason: string): void

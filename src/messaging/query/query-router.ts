@@ -11,7 +11,7 @@ import type { QueryRegistration } from './query-registration.js'
 import type { QueryOptions } from './shared-query-state.js'
 import { SharedQueryState } from './shared-query-state.js'
 
-/** Forwards each query to one handler per component, and the responses and updates to the caller, without decoding payloads. */
+/** Forwards each query to one handler per component, and forwards the responses and updates to the caller. Payloads are not decoded. */
 export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContext> {
   constructor(options: QueryOptions, deps: RouterDeps) {
     super(new SharedQueryState('query', options, deps))
@@ -28,15 +28,15 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
   }
 
   /**
-   * Routes a `QueryRequest`. Writes the `QueryResponse`s to `caller` and then ends it, possibly before this method returns. Returns
-   * the query, or undefined if it was rejected. The query can be cancelled, and must be resumed whenever the caller's transport
-   * drains. `clientId` applies if the request has none. Throws if the request is malformed or `Admission` rejects it.
+   * Routes a `QueryRequest`. Writes the `QueryResponse`s to `caller` and then ends that stream, possibly before this method returns.
+   * Returns the query, or undefined if it was rejected. The query can be cancelled, and must be resumed whenever the caller's transport
+   * drains. `clientId` is used if the request has no client id. Throws if the request is malformed or `Admission` rejects it.
    */
   query(context: string, request: Buffer, caller: OutboundStream, clientId = ''): ActiveQuery | undefined {
     return this.context(context).active.dispatch(request, caller, clientId)
   }
 
-  /** Opens a subscriber's call. `clientId` applies if its requests have none. Throws if `Admission` rejects the call. */
+  /** Opens a subscriber's call. `clientId` is used for requests that have no client id. Throws if `Admission` rejects the call. */
   openSubscription(context: string, out: OutboundStream, clientId = ''): SubscriptionCall {
     this.shared.admission.checkCall(context)
     return this.context(context).subscriptions.openCall(out, clientId)

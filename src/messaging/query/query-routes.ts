@@ -15,7 +15,7 @@ interface QueryComponent {
 export class QueryRoutes {
   /** Components by query name and component name. */
   readonly #queries = new Map<string, Map<string, QueryComponent>>()
-  /** Local handlers of a stopping node, with the same keys. They receive only the queries that work in progress needs. */
+  /** Local handlers of a stopping node, by query and component name. They receive only queries needed to finish the work in progress. */
   readonly #retired = new Map<string, Map<string, QueryRegistration>>()
 
   constructor(
@@ -24,9 +24,9 @@ export class QueryRoutes {
     private readonly createSelector: () => HandlerSelector
   ) {}
 
-  /** Adds a handler or a result name. Returns true if the handler was not in the route of this query before. */
+  /** Adds a handler to the route of a query, or adds a result name to its existing registration. Returns true if the handler is new. */
   add(query: string, resultName: string, stream: QueryHandler): boolean {
-    // A retired handler that registers again becomes active again. It must not be in both maps, because `remove` deletes from only one.
+    // Reactivate a retired handler that registers again. A handler must not be in both maps, because `remove` deletes from only one map.
     const retired = this.#retired.get(query)
     if (retired?.get(stream.componentName)?.stream === stream) retired.delete(stream.componentName)
     const { registrations } = this.#component(query, stream.componentName)
@@ -38,7 +38,7 @@ export class QueryRoutes {
     return true
   }
 
-  /** Removes a handler from the route of a query. Returns true if it was the last one. */
+  /** Removes a handler from the route of a query. Returns true if it was the query's last handler. */
   remove(query: string, stream: QueryHandler): boolean {
     const retired = this.#retired.get(query)
     if (retired?.get(stream.componentName)?.stream === stream) {
@@ -63,14 +63,14 @@ export class QueryRoutes {
     return wasLast
   }
 
-  /** Returns the retired local handlers of a query, which are still able to process it. */
+  /** Returns the retired local handlers of a query. Retired handlers are out of the route, but can still process the query. */
   retired(query: string): QueryRegistration[] {
     return [...(this.#retired.get(query)?.values() ?? [])]
   }
 
   /**
-   * Selects one instance of every component that handles the query. Prefers instances with matching tags, then local ones; the component's
-   * `HandlerSelector` decides among the rest.
+   * Selects one instance of every component that handles the query. Prefers instances with matching tags, then local instances. The
+   * component's `HandlerSelector` chooses among the remaining candidates.
    */
   select(query: string, request: Buffer): QueryRegistration[] {
     const selected: QueryRegistration[] = []
@@ -84,7 +84,7 @@ export class QueryRoutes {
     return selected
   }
 
-  /** Returns the registrations for one query name, or for all. Omits retired handlers. */
+  /** Returns the registrations for one query name, or for all names. Omits retired handlers. */
   *registrations(query?: string): Iterable<QueryRegistration> {
     const matching = query === undefined ? this.#queries.values() : [this.#queries.get(query)]
     for (const components of matching) {

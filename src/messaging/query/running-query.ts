@@ -8,7 +8,7 @@ import type { QueryHandler } from './query-handler.js'
 /** A query that its handlers have not completed yet. It comes from a local caller (`ActiveQuery`) or another node (`RemoteCallerQuery`). */
 export abstract class RunningQuery implements TargetQuery {
   readonly receivedAtMs: number
-  /** Whether this is a streaming query whose single source has been determined by the first successful response. */
+  /** Whether this is a streaming query that has selected its only source: the first handler to respond successfully. */
   abstract readonly hasSource: boolean
   protected targets: readonly HandlerTarget[] = []
   readonly #expiresAtMs: number
@@ -43,7 +43,7 @@ export abstract class RunningQuery implements TargetQuery {
     for (const { handler, isFinished } of this.targets) if (!isFinished) yield handler.clientId
   }
 
-  /** Gives up on the handlers to which the query could not be delivered in time. */
+  /** Cancels the targets to which the query could not be delivered before its deadline. */
   expireWaiting(): void {
     for (const target of this.targets) {
       if (!target.isWaiting || !this.isExpired()) continue
@@ -81,6 +81,6 @@ export abstract class RunningQuery implements TargetQuery {
   abstract terminate(error: unknown): void
   /** Called when the query as a whole has been running for more than `limitMs`. */
   abstract timeOut(limitMs: number): void
-  /** Reports the failure of a target, which is already finished, to the caller. */
+  /** Reports the failure of a target to the caller. The target is already marked as finished. */
   protected abstract targetFailed(target: HandlerTarget, failure: Failure): void
 }

@@ -17,9 +17,9 @@ interface Membership {
 export const VIRTUAL_NODES_MAX = 10_000
 
 /**
- * A consistent hash ring: a key belongs to the first virtual node at or after its hash. Each member has as many virtual nodes as its
- * weight, at the hashes of `<id> #0`, `<id> #1` and so on. The ring is rebuilt lazily by the next `find`, because clients register hundreds
- * of names at once.
+ * A consistent hash ring: a key belongs to the first virtual node at or after the key's hash. A member with weight n has n virtual nodes,
+ * at the hashes of `<id> #0`, `<id> #1` and so on. The ring is rebuilt lazily by the next `find`, because clients register hundreds of
+ * names at once.
  */
 export class HashRing<M> {
   readonly #members = new Map<M, Membership>()
@@ -47,9 +47,7 @@ export class HashRing<M> {
     return true
   }
 
-  /**
-   * Returns the member that owns a key, optionally considering only `candidates`. Returns undefined if no eligible member is on the ring.
-   */
+  /** Returns the member that owns a key, considering only `candidates` if given. Returns undefined if no member is eligible. */
   find(key: string, candidates?: ReadonlySet<M>): M | undefined {
     if (this.#added.size > 0 || this.#removed.size > 0) this.#rebuild()
     const ring = this.#ring

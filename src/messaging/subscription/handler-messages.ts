@@ -16,7 +16,7 @@ export function encodeUnsubscribe(subscriptionQuery: Buffer): Buffer {
   return wrapSubscriptionRequest(wrapMessage(UNSUBSCRIBE_FIELD, subscriptionQuery))
 }
 
-/** Encodes the unsubscribe message for a subscription query of which only the id is known. */
+/** Encodes the unsubscribe message for a subscription query when only its id is known. */
 export function encodeUnsubscribeById(subscriptionIdentifier: string): Buffer {
   const value = {
     subscriptionIdentifier,

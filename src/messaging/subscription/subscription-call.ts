@@ -15,7 +15,7 @@ import type { BoundedOutput } from '../flow/bounded-output.js'
 import { errorResponse } from '../handlers/error-response.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 
-/** Field numbers of `SubscriptionQueryRequest` in query.proto, which has no instruction id. */
+/** Field numbers of `SubscriptionQueryRequest` in query.proto. That message has no instruction id field. */
 const FIELDS = { subscribe: 1, unsubscribe: 2, getInitialResult: 3, flowControl: 4, instructionId: 0 }
 
 /** The operations that a subscriber's call needs from `Subscriptions`. */
@@ -126,8 +126,7 @@ export class SubscriptionCall implements Subscriber {
   #subscribe(received: Buffer, start: number, end: number): void {
     if (this.#subscription !== undefined) return
     checkRequest(received)
-    // Copy the request: it is a slice of a larger receive buffer, all of which would otherwise stay in memory for the subscription's
-    // lifetime.
+    // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the subscription's lifetime.
     const request = Buffer.from(received)
     const subscriptionQuery = request.subarray(start, end)
     const message = decodeMessage(SubscriptionQueryMessage, subscriptionQuery)
@@ -141,7 +140,7 @@ export class SubscriptionCall implements Subscriber {
       subscriptionQuery,
       subscriber: this
     })
-    // A handler may have exhausted the permits during `open`, which ends the call.
+    // The call may have ended during `open`, if a handler's responses used up the subscriber's permits.
     if (this.#isEnded) this.host.close(subscription)
     else this.#subscription = subscription
   }

@@ -33,7 +33,7 @@ export class SubscriptionQuery {
   readonly subscriber: Subscriber
   /** The open handlers to which this subscription query has been announced. */
   readonly handlers = new Set<QueryHandler>()
-  /** The request for the initial result, while it is waiting for a handler. */
+  /** The request for the initial result. Set only while the request is waiting for a handler. */
   waitingRequest: Buffer | undefined
   /** The handlers from which the initial result is still outstanding. */
   readonly #initialResultOwedBy = new Set<QueryHandler>()

@@ -23,9 +23,7 @@ import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
 
-/**
- * A subscription query retains its request up to three times: as received, wrapped for handlers, and as a waiting initial-result request.
- */
+/** A subscription query retains up to three copies of its request: the original, the handler message and the initial-result request. */
 const REQUEST_COPIES = 3
 
 /** Another node that has forwarded subscription queries to local handlers. */
@@ -56,7 +54,7 @@ export class Subscriptions implements SubscriptionHost {
     return this.#subscriptions.size
   }
 
-  /** Number of (handler, subscription query) pairs, summed over both indexes. Tests use it to detect leaks. */
+  /** Number of (handler, subscription query) pairs, counted once by handler and once by subscription. Tests use it to detect leaks. */
   get entries(): number {
     let entries = 0
     for (const { handlers } of this.#subscriptions.values()) entries += handlers.size
@@ -116,7 +114,7 @@ export class Subscriptions implements SubscriptionHost {
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
 
-  /** Tries again to request an initial result that had no handler. If `isLate`, the request has waited too long and fails. */
+  /** Retries an initial-result request that had no handler. If `isLate` is set, the request has waited too long and fails. */
   retry(subscription: SubscriptionQuery, isLate: boolean): void {
     const { query, subscriber, waitingRequest } = subscription
     if (waitingRequest === undefined) return
@@ -138,7 +136,7 @@ export class Subscriptions implements SubscriptionHost {
     else remoteCaller.responded(handler, subscriptionIdentifier, response)
   }
 
-  /** Returns whether a subscriber on this node or another one has a subscription query with this id. */
+  /** Returns whether a local or remote subscriber has a subscription query with this id. */
   isInUse(id: string): boolean {
     return this.#subscriptions.has(id) || this.#remoteCallers.has(id)
   }
@@ -166,8 +164,8 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /**
-   * Removes a closed handler. Updates continue from other handlers, or from this one once it reconnects, so a subscriber receives an error
-   * only if its initial result is lost.
+   * Removes a closed handler. A subscriber receives an error only if its initial result is lost. Updates continue to arrive from other
+   * handlers, and from the closed handler once it reconnects.
    */
   handlerClosed(handler: QueryHandler, reason: string): void {
     const subscriptions = this.#byHandler.get(handler)
@@ -195,7 +193,7 @@ export class Subscriptions implements SubscriptionHost {
     )
     const message = wrapSubscriptionRequest(request)
     for (const { stream } of selected) {
-      // Announce the subscription query first, so that the handler is also notified when it ends.
+      // Announce the subscription query first, so that the handler is also notified when the subscription query ends.
       this.#announce(subscription, stream)
       subscription.requestInitialResult(stream, message)
     }
@@ -205,7 +203,7 @@ export class Subscriptions implements SubscriptionHost {
   #check({ id, query, request }: SubscriptionDescription, handlers: number): void {
     const { subscriptionsMax } = this.shared.options
     if (handlers === 0 && !this.awaited.canHold(query)) {
-      // Clients recognize this error by its description and by the status CANCELLED, which is not the usual status for this code.
+      // Clients recognize this error by its description and by the status CANCELLED, although AXONIQ-5000 normally has another status.
       throw new ServerError('AXONIQ-5000', noHandler(query).message, {
         status: GrpcStatus.CANCELLED,
         description: 'AXONIQ-5000'

@@ -12,7 +12,7 @@ export type QueryFunction = {
   readonly alias?: string
 } & (
   | { apply(...args: Value[]): Value }
-  /** For functions whose arguments after the first are expensive to parse, such as regular expressions. */
+  /** Parses the arguments after the first in advance. Used when they are expensive to parse, as regular expressions are. */
   | { prepare(...options: string[]): (subject: Value) => Value }
 )
 

@@ -40,7 +40,7 @@ function read(document: string, readNumber: (text: string) => unknown): unknown 
   try {
     return parse(document, null, { parseNumber: readNumber, onDuplicateKey: ({ newValue }) => newValue })
   } catch {
-    // A context may contain payloads in several formats.
+    // Invalid JSON is not an error, because a context may contain payloads in several formats.
     return undefined
   }
 }

@@ -44,7 +44,7 @@ function read(document: string): Document | undefined {
   try {
     return new DOMParser({ onError: onErrorStopParsing }).parseFromString(document.trimStart(), 'text/xml')
   } catch {
-    // A context may contain payloads in several formats.
+    // Invalid XML is not an error, because a context may contain payloads in several formats.
     return undefined
   }
 }

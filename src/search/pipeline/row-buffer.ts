@@ -6,7 +6,7 @@ export class RowBuffer implements RowSink {
   /** Total length of the buffered strings, in characters. */
   textLength = 0
   readonly #changes = new Map<RowId['key'], RowChange>()
-  /** The rows that the client has received. Only their removal needs to be sent. */
+  /** The rows that the client has received. A removal needs to be sent only for these rows. */
   readonly #sent = new Set<RowId['key']>()
 
   constructor(
@@ -34,10 +34,7 @@ export class RowBuffer implements RowSink {
     else this.#changes.delete(key)
   }
 
-  /**
-   * Removes and returns the oldest changes, each encoded as a `QueryEventsResponse`. Stops after `countMax` messages or on reaching
-   * `bytesMax`.
-   */
+  /** Removes and returns the oldest changes, each encoded as a `QueryEventsResponse`. Stops on reaching `countMax` or `bytesMax`. */
   take(countMax: number, bytesMax: number): Buffer[] {
     const messages: Buffer[] = []
     let bytes = 0

@@ -9,7 +9,7 @@ import {
 import { Decimal } from '../values/numbers.js'
 import { textOf, type Value } from '../values/value.js'
 
-/** event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
+/** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
 const KEY_LENGTH_MAX = 1024
 /** Space reserved in a truncated string for the truncation notice. */
@@ -55,7 +55,7 @@ export function typedValue(value: Value): TypedValue {
   return value.scale === 0 && BigInt.asIntN(64, value.units) === value.units ? value.units : Number(value)
 }
 
-/** The protocol omits nulls. A long string is truncated and suffixed with its hash so that it remains unique. */
+/** Converts keys to wire types. Nulls are omitted, as the protocol requires. A long string is truncated, with a hash to keep it unique. */
 function keyValues(values: Value[]): TypedValue[] {
   return values
     .filter(value => value !== null)

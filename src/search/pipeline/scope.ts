@@ -13,7 +13,7 @@ export interface Scope {
   newest?: number
 }
 
-/** Derives the scope from the conditions that precede the first stage that transforms or counts rows. */
+/** Derives the scope from the query's leading conditions. Stops at the first stage that transforms or counts rows. */
 export function scopeOf({ stages, sinceMs }: Query, defaultLimit: number): Scope {
   const all: Scope = { fromToken: 0, toToken: Number.POSITIVE_INFINITY, sinceMs }
   const newest = stages.length === 0 ? defaultLimit : soleLimit(stages)

@@ -68,7 +68,7 @@ function filter(condition: Term, columns: readonly string[]): Stage {
   return {
     columns,
     connect: next => ({
-      // An earlier version of a group's row may have passed the filter. Sinks ignore the removal of an unknown row.
+      // Remove a rejected row, because an earlier version of a group's row may have passed. Sinks ignore the removal of an unknown row.
       put: row => (isTrue(evaluate(row.cells, accumulators)) ? next.put(row) : next.remove(row.id)),
       remove: id => next.remove(id)
     })
@@ -98,7 +98,7 @@ function sortBy(terms: readonly Term[], columns: readonly string[]): Stage {
   }
 }
 
-/** Without keys, all rows form a single group whose id is its column name. */
+/** Creates a grouping stage. Without keys, all rows form a single group, and the output column names are its id. */
 function group(
   { keys, values }: Record<'keys' | 'values', readonly Term[]>,
   before: readonly string[],
@@ -143,7 +143,7 @@ function compileAll(terms: readonly Term[], columns: readonly string[]) {
     compiled.map(evaluate => evaluate(cells, accumulators))
 }
 
-/** Duplicate names get a numeric suffix, because a row is sent as a map. */
+/** Returns the column names. Duplicate names get a numeric suffix, because a row is sent as a map. */
 function columnsOf(terms: readonly Term[]): string[] {
   const names = new Set<string>()
   for (const alias of terms.map(aliasOf)) {

@@ -14,7 +14,7 @@ export type Call = Extract<Term, { kind: 'call' }>
 /** A parsed query. */
 export interface Query {
   readonly stages: readonly Term[]
-  /** The latest start among the time windows, in milliseconds since the epoch. Undefined if the query has no window. */
+  /** The latest start time of any time window in the query, in milliseconds since the epoch. Undefined if the query has no window. */
   readonly sinceMs: number | undefined
 }
 

@@ -15,7 +15,7 @@ export class Decimal {
 /** A numeric value. A `number` is always a safe integer. */
 export type Numeric = number | Decimal
 
-/** Enough to represent any double. */
+/** Maximum number of digits in a number. This is enough to represent any double. */
 const DIGITS_MAX = 400
 const AVERAGE_SCALE = 8
 

@@ -29,7 +29,7 @@ export function Dialog() {
   const props = open.value
   useLayoutEffect(() => element.current?.showModal(), [props])
   if (props === undefined) return null
-  // A slow change may complete after the user has opened another dialog.
+  // Close only this dialog. A slow change may complete after the user has opened another dialog.
   const close = () => open.value === props && element.current?.close()
   return (
     <dialog

@@ -26,12 +26,12 @@ interface TableProps<T> {
   readonly rows: readonly T[]
   /** `false` entries are skipped, which allows conditional columns. */
   readonly columns: readonly (Column<T> | NumericColumn<T> | false)[]
-  /** Returns the text that identifies a row, and that the filter searches. */
+  /** Returns the text that identifies a row. The filter searches this text. */
   readonly textOf: (row: T) => string
   readonly empty?: string
-  /** Whether the rows are only an excerpt of a longer list. If so, no filter is shown, because it would be misleading. */
+  /** Whether the rows are only an excerpt of a longer list. An excerpt has no filter, because its results would be misleading. */
   readonly isExcerpt?: boolean
-  /** Shown next to the title, so that the buttons do not move when it changes. */
+  /** Status text. It is shown next to the title, so that the buttons do not move when the text changes. */
   readonly status?: string
   readonly children?: ComponentChildren
 }

@@ -6,8 +6,8 @@ const KEY = 'myelin.time'
 const style = signal(localStorage.getItem(KEY) ?? 'local')
 
 /**
- * Shows a timestamp in the user's preferred format, omitting today's date. `isAbsolute` disables the relative format, for use after the
- * word "since".
+ * Shows a timestamp in the user's preferred format, omitting the date if it is today. Set `isAbsolute` where a relative time would not fit
+ * the sentence, such as after "since".
  */
 export function Time({ ms, isAbsolute }: { ms: number; isAbsolute?: boolean }) {
   // Applications set the timestamps of their events, so the value may not be a valid date.

@@ -9,7 +9,7 @@ import { useJson } from '../server.js'
 import { decodeBase64, FORMATS, guessFormat, payloadText } from './payload-text.js'
 import { quote } from './query-text.js'
 
-/** How much of a payload is shown initially. A browser needs seconds to lay out a megabyte of text. */
+/** Number of payload bytes shown initially. A browser needs seconds to lay out a megabyte of text. */
 const FIRST_BYTES = 32 * 1024
 
 interface EventDetailsProps {

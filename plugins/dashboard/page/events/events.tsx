@@ -52,7 +52,7 @@ function Filters({ state }: { state: State }) {
   )
 }
 
-/** A single aggregate, time or token can be looked up in an index. A type or a combination of filters requires a search. */
+/** Applies the filter form. A single aggregate, time or token filter uses an index. A type filter or several filters start a search. */
 function browse(event: Event): void {
   const { context, aggregate, type, time, token } = submittedValues(event)
   const since = time ? Date.parse(isUtc() ? `${time}Z` : time) : undefined

@@ -18,7 +18,7 @@ export function guessFormat(payload: Uint8Array): Format {
 }
 
 /**
- * Formats a payload for display. Only whitespace changes and no values are parsed, so 64-bit numbers stay exact and malformed documents
+ * Formats a payload for display. It changes only whitespace and parses no values, so 64-bit numbers stay exact and malformed documents
  * remain readable.
  */
 export function payloadText(payload: Uint8Array, format: Format): string {

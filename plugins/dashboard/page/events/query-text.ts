@@ -11,8 +11,8 @@ export function quote(text: string): string {
 }
 
 /**
- * Converts search input to a query. Input without any query operator is treated as an identifier, and is searched for in every field that
- * can hold one.
+ * Converts search input to a query. Input without any query operator is treated as an identifier, and the query searches every field that
+ * can hold an identifier.
  */
 export function toQuery(input: string): string {
   const text = input.trim()
@@ -32,7 +32,7 @@ export function toQuery(input: string): string {
   ].join(' or ')
 }
 
-/** Returns the input with its last word completed, once for each matching keyword. */
+/** Completes the last word of the input. Returns one copy of the input for each matching keyword. */
 export function completions(input: string): string[] {
   const isInString = input.replaceAll('\\"', '').split('"').length % 2 === 0
   const prefix = /\w*$/.exec(input)![0].toLowerCase()

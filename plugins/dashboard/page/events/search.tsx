@@ -17,7 +17,7 @@ const EXAMPLES = {
   'A value in JSON payloads': 'jsonpath(payloadData, "$.amount") > 100',
   'Selected columns': 'select(token, payloadType, metaData.traceId) | limit(50)'
 }
-/** A result with all of these columns consists of whole events. The list hides them, and the event view shows them. */
+/** Columns that the result list hides and the event view shows. If a result has all of these columns, its rows are whole events. */
 const MINOR_COLUMNS = ['eventIdentifier', 'aggregateType', 'payloadRevision', 'metaData']
 const AGGREGATE_COLUMNS = ['aggregateIdentifier', 'aggregateSequenceNumber']
 

@@ -131,7 +131,7 @@ interface MemberTableProps {
   readonly of: ReplicationState
   /** Undefined if the user may not see replication groups. */
   readonly group: Group | undefined
-  /** Omitted for a replication group, which has no leader or log of its own. */
+  /** Omitted when the table shows a replication group, because a group has no leader or log of its own. */
   readonly leader?: string | null
   readonly state: State
 }

@@ -70,7 +70,7 @@ export function buildGraph(state: State, applications: readonly Application[]) {
   return { columns: columns.map(({ boxes }) => boxes), edges }
 }
 
-/** Collapses the healthy boxes that do not fit into a single box. `rows` maps each name to the row in which it is drawn. */
+/** If there are too many boxes, collapses the excess healthy boxes into one. `rows` maps each name to the row in which it is drawn. */
 function fold(all: readonly Box[], noun: string, href: string) {
   const healthy = all.filter(({ severity }) => severity === 'works')
   const freeRows = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
@@ -120,7 +120,7 @@ function contextBox(
   { verdict }: State,
   down: ReadonlySet<string>
 ): Box {
-  // A node that breaks one context gets no second finding for the contexts that it only degrades, so derive their severity here.
+  // If a down node breaks one context, the health report omits the contexts that this node only degrades. Derive their severity here.
   const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
     ? 'degraded'
     : 'works'
