@@ -110,7 +110,7 @@ function seconds(ms: number): string {
   return (ms / 1000).toFixed(3)
 }
 
-/** Formats an error for standard error. A KernelError is self-explanatory, so the stack of its cause is shown only on request. */
+/** Formats an error for standard error. A KernelError is self-explanatory, so its cause's stack trace is shown only with `withStack`. */
 function describe(error: unknown, withStack: boolean): string {
   if (!(error instanceof Error)) return String(error)
   const cause = error.cause instanceof Error ? `\n${error.cause.stack}` : ''

@@ -15,7 +15,7 @@ const CHARACTERS_MIN = 16
 /** Authenticates the system token and the tokens in this node's properties, for installations that do not register applications. */
 export class FixedTokens implements Authenticator {
   readonly name = 'fixed-tokens'
-  /** Runs first, so that these tokens are never passed to another authenticator, and still work while one is down. */
+  /** This authenticator runs first, so that other authenticators never see these tokens, and their outages do not affect them. */
   readonly order = Number.MIN_SAFE_INTEGER
   readonly #byHash = new Map<string, Principal>()
 
@@ -23,7 +23,7 @@ export class FixedTokens implements Authenticator {
     return token ? this.#byHash.get(hashToken(token)) : undefined
   }
 
-  /** Reads the configured tokens and the system token, which is generated if its default file does not exist. */
+  /** Reads the configured tokens and the system token. Generates the system token if its default file does not exist. */
   async load(settings: Settings, log: Logger): Promise<void> {
     this.#readProperties(settings, log)
     const configuredFile = settings.string(`${PREFIX}.systemtokenfile`)

@@ -83,7 +83,7 @@ export default definePlugin({
   }
 })
 
-/** Returns an error message if the node has peers, or is configured to join some, but has no internal token to authenticate them. */
+/** Returns an error message if the node has peers or is configured to join a cluster, but no internal token is set. */
 function checkInternalToken(settings: Settings, nodes: number): string | undefined {
   const hasToken = settings.string(`${PREFIX}.accesscontrol.internal-token`) !== undefined
   const hasPeers = nodes > 1 || settings.string(`${PREFIX}.autocluster.first`) !== undefined

@@ -13,8 +13,8 @@ export class CallerRegistry {
   constructor(private readonly onAuthenticated: (peer: string) => void) {}
 
   /**
-   * Registers a connection. Returns false if another connection, made to a different local address, has the same `peer`. The new connection
-   * must then be closed, or one of the two would act under the other's certificate.
+   * Registers a connection. Returns false if a connection to a different local address has the same `peer`. The new connection must then be
+   * closed, because either connection could otherwise be authenticated with the wrong client certificate.
    */
   add(peer: string, socket: Socket, certificate: string | undefined): boolean {
     if (this.#byPeer.has(peer)) return false

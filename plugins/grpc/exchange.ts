@@ -33,7 +33,7 @@ export interface ExchangeOptions {
 
 /** Maximum message size, before and after decompression, for a method that requires no token. */
 const ANONYMOUS_MESSAGE_BYTES_MAX = 12 * 1024
-/** The memory charged for each such call, covering its headers and its message. */
+/** Memory charged for each call to a method that requires no token. It covers the call's headers and its message. */
 const ANONYMOUS_CALL_BYTES = 16 * 1024
 
 export type MethodInfo = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
@@ -43,7 +43,6 @@ export abstract class Exchange implements ServerCall, CallListener {
   readonly path: string
   readonly context: string
   rights: CallRights
-  /** Whether the service has paused the call. */
   protected isPaused = false
   #isEnded = false
   #isAborted = false
@@ -114,7 +113,7 @@ export abstract class Exchange implements ServerCall, CallListener {
   abstract onDrain(): void
   /** Called when the call has passed all checks, before its messages are delivered. */
   protected abstract onAdmitted(): void
-  /** Notifies the service, once, that the call was aborted. Returns true if the service keeps working and will end the call later. */
+  /** Notifies the service, once, that the call was aborted. Returns true if the service is still working and ends the call later. */
   protected abstract release(): boolean
 
   onError(error: GrpcStatusError): void {

@@ -119,7 +119,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     log.info('Axon Server Gateway stopped')
   }
 
-  /** Runs a shutdown step on every service. A service that fails or times out does not keep the others or the node from stopping. */
+  /** Runs a shutdown step on every service. If a service fails or times out, the remaining services and the node still stop. */
   async #runShutdownStep(step: (service: GrpcService) => void | Promise<void>): Promise<void> {
     const { clock, drainMs, log } = this.options
     const limits = { clock, timeoutMs: drainMs + CLOSING_MS }
@@ -141,7 +141,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   }
 }
 
-/** Throws if a method declares no `operation`, so that none is left unprotected by mistake. */
+/** Throws if a method declares no `operation`, so that no method is left without authorization by mistake. */
 function requireOperation({ path, operation }: GrpcMethod): void {
   if (operation === undefined)
     throw new Error(

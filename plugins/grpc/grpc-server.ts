@@ -111,7 +111,7 @@ export class GrpcServer {
   }
 }
 
-/** Creates the function that dispatches a transport's calls to service methods. That function returns false for an unknown path. */
+/** Creates the function that dispatches a transport's calls to service methods. The dispatcher returns false for an unknown path. */
 function createCallDispatcher(methods: MethodTable, options: ExchangeOptions) {
   return (path: string, call: TransportCall): boolean => {
     const served = methods.paths.get(path)

@@ -32,7 +32,7 @@ import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
 import type { TransportName } from './grpc-server.js'
 
 const PREFIX = 'axoniq.axonserver'
-/** Warn if the descriptor limit allows fewer clients than this, even if `myelin.grpc.max-connections` is not set. */
+/** A warning is logged if the file descriptor limit allows fewer clients than this, even if `myelin.grpc.max-connections` is unset. */
 const CONNECTIONS_EXPECTED = 1000
 
 /** The gRPC port for clients. It opens after all services have started and closes before they stop. */
@@ -74,7 +74,7 @@ export default definePlugin({
       access: activeAccessGate(services, settings),
       forwarding: createForwarding(services, settings)
     })
-    // Peers forward appends here until this node has transferred its last leadership, which may be after this port has closed.
+    // Peers forward appends to this node until it has transferred leadership of all its groups, possibly after the client port has closed.
     services.find(ClientMethods)?.serve(
       served.flatMap(({ methods }) => methods),
       gate,

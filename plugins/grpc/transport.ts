@@ -17,7 +17,7 @@ export interface TransportOptions {
   readonly log: Logger
   /** Dispatches a call. Returns false if the method does not exist. */
   readonly serve: (path: string, call: TransportCall) => boolean
-  /** Returns whether access control is enabled and no call on the connection has passed it yet. */
+  /** Returns true if access control is enabled and no call on this connection has been authorized yet. */
   readonly isUnauthenticated: (peer: string) => boolean
   /** Idle time before a keepalive ping. 0 disables keepalive. */
   readonly keepAliveMs: number

@@ -14,12 +14,12 @@ export interface DirectoryLockOptions {
 }
 
 const INTERVAL_MS = 1500
-/** Grace period after a takeover. It lets a holder that was merely paused attempt one renewal, notice the loss and exit. */
+/** Grace period after a takeover. If the previous holder was only paused, it has time to notice the lost lock on renewal and exit. */
 const HANDOVER_INTERVALS = 1.5
 
 /**
- * Prevents two processes from writing to the same directory. A dead process's lock is taken over immediately if its pid can be checked. If
- * the holder is in another container or on another machine, the lock is taken over once it has not been renewed for a while.
+ * Prevents two processes from writing to the same directory. If the holder's pid shows that it has exited, the lock is taken over at once.
+ * A holder in another container or on another machine cannot be checked by pid, so it loses the lock when it stops renewing it.
  */
 export class DirectoryLock {
   readonly #intervalMs: number
@@ -48,7 +48,7 @@ export class DirectoryLock {
     await mkdir(this.directory, { recursive: true })
     const wasTakenOver = await this.#acquireFile()
     this.#timer = this.options.clock.every(this.#intervalMs, () => void this.#renew())
-    // Timers of `clock` do not keep the process alive, and nothing else may be running yet.
+    // Use a Node.js timer: the timers of `clock` do not keep the process alive, and nothing else may be running yet.
     if (wasTakenOver) await setTimeout(this.#intervalMs * HANDOVER_INTERVALS)
   }
 
@@ -92,7 +92,7 @@ export class DirectoryLock {
     this.options.onLost(new Error(message))
   }
 
-  /** A failed renewal does not lose the lock yet: a process that takes it over first gives this one time to notice and exit. */
+  /** A failed renewal does not mean that the lock is lost. After a takeover, the new holder gives this process time to notice and exit. */
   #onRenewalFailure(error: unknown): void {
     if (this.#timer === undefined || this.#hasWarned) return
     this.#hasWarned = true

@@ -4,7 +4,6 @@ import { setTimeout } from 'node:timers/promises'
 import { currentProcessIdentity, isRunning, type ProcessIdentity, parseIdentity } from './process-identity.js'
 
 export interface LockFileOptions {
-  /** Interval at which the holder renews the lock. */
   readonly intervalMs: number
   /** Called before waiting `MISSED_RENEWALS_MAX` intervals for a `holder` that may still be running. */
   readonly onWait: (holder: string) => void
@@ -90,12 +89,12 @@ export class LockFile {
     } finally {
       await file.close()
     }
-    // Other processes remove a lock file that stays empty, but never within the first interval.
+    // Another process may remove a lock file that stays empty for a whole interval, so a slower write does not count as acquiring the lock.
     const wasQuick = performance.now() - startMs < this.options.intervalMs
     return wasQuick && this.#isOwn((await this.#read())?.text ?? '')
   }
 
-  /** Throws if the holder is alive. Returns true if it has stopped renewing the lock but may still be running. */
+  /** Throws if the lock's holder is known to be alive. Returns true if the holder has stopped renewing but may still be running. */
   async #throwIfAlive(found: LockState, self: ProcessIdentity): Promise<boolean> {
     if (this.#isOwn(found.text)) return false
     const holder = parseIdentity(found.text)
@@ -114,9 +113,7 @@ export class LockFile {
     return true
   }
 
-  /**
-   * Removes a stale lock while holding a second lock. Otherwise a slow process could remove a lock that a third process has just created.
-   */
+  /** Removes a stale lock file while holding a second lock, so that a slow process cannot remove a lock that was just re-created. */
   async #remove(stale: LockState): Promise<void> {
     const removal = new LockFile(`${this.path}.removal`, this.options)
     await removal.acquire()

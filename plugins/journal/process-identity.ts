@@ -9,7 +9,7 @@ export interface ProcessIdentity {
   readonly pid: number
   /** Start time as reported by the kernel, or empty if unavailable. */
   readonly started: string
-  /** Host name, boot id and pid namespace, where available. A pid can be checked only by a process for which these are the same. */
+  /** Host name, boot id and pid namespace, where available. A process can check another's pid only if both have the same value here. */
   readonly place: string
 }
 

@@ -1,7 +1,7 @@
 import { lruCache } from '../../src/kernel/index.js'
 import type { PeerAddress } from '../../src/peers/index.js'
 
-/** Maximum number of addresses learned from handshakes. Beyond that, the oldest is evicted. */
+/** Maximum number of addresses learned from handshakes. At the limit, the oldest address is evicted. */
 const LEARNED_MAX = 1000
 
 /** Maps nodes to addresses, preferring the cluster metadata over the address that a node advertised in its handshake. */

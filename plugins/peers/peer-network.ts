@@ -26,7 +26,6 @@ import type { LocalIdentity } from './sockets/identity.js'
 import type { ConnectionOptions, TargetAddress } from './sockets/peer-connection.js'
 
 export interface PeerNetworkOptions {
-  /** Name of this node. */
   readonly node: string
   /** A positive safe integer that changes on every start, so that peers can detect a restart. */
   readonly incarnation: number
@@ -87,7 +86,7 @@ export class PeerNetwork implements PeerLink {
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
   readonly #connected = new Set<string>()
   readonly #sweepTimer: Timer
-  /** Non-members that were disconnected at the last sweep. */
+  /** Non-member nodes that had no connection at the last sweep. */
   #lost: ReadonlySet<string> = new Set()
   #cluster: string | undefined
 
@@ -196,7 +195,7 @@ export class PeerNetwork implements PeerLink {
     }
   }
 
-  /** Returns the timeouts for call connections, which are shorter than those for Raft because callers are waiting for responses. */
+  /** Returns the timeouts for call connections. They are shorter than the Raft timeouts, because callers are waiting for responses. */
   #callTimeouts(): Pick<ConnectionOptions, 'connectTimeoutMs' | 'keepAliveMs' | 'keepAliveTimeoutMs'> {
     const { silentMsMax, connectTimeoutMs } = this.#options
     const keepAliveMs = Math.ceil(silentMsMax / 3)
@@ -237,14 +236,14 @@ export class PeerNetwork implements PeerLink {
     this.#update(node)
   }
 
-  /** Stops reconnecting to non-members that were disconnected at two consecutive sweeps. */
+  /** Stops reconnecting to non-member nodes that had no connection at two consecutive sweeps. */
   #sweep(): void {
     const lost = this.peers().filter(peer => !peer.isConnected && !this.#addresses.known.has(peer.node))
     for (const { node } of lost) if (this.#lost.has(node)) this.#forget(node)
     this.#lost = new Set(lost.map(({ node }) => node))
   }
 
-  /** Returns whether the Raft and call connections to the node are open, ignoring whichever kind is not in use. */
+  /** Returns whether both the Raft and the call connections to the node are open. A kind that has never been used is ignored. */
   #isConnected(node: string): boolean {
     const raft = this.transport.isConnected(node)
     const calls = this.calls.isConnected(node)

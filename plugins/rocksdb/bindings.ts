@@ -6,7 +6,7 @@ import { type Leveldown, LeveldownEngine } from './engines/leveldown-engine.js'
 
 export type BindingName = 'rocksdb' | 'harperfast' | 'classic-level'
 
-/** The engine that owns a directory. RocksDB and LevelDB files look alike, but each engine destroys the other's files. */
+/** The engine that owns a directory. RocksDB and LevelDB files look alike, but opening them with the wrong engine destroys them. */
 export type EngineFamily = 'rocksdb' | 'leveldb'
 
 /** An npm package that provides a native storage engine. */
@@ -16,7 +16,7 @@ export interface Binding {
   readonly packageName: string
   readonly family: EngineFamily
   readonly engineName: string
-  /** The file in the package that contains the engine version, and the pattern that extracts its components. */
+  /** The package file that contains the engine version, and the pattern that extracts the version numbers from it. */
   readonly versionFile: string
   readonly versionNumbers: RegExp
   /** Creates an engine for the database at `location`. `library` is the package's module export. */

@@ -60,7 +60,7 @@ async function reasonToSkip(
   return works ? undefined : why
 }
 
-/** An engine can open files written by an older version of the same family, but never those of a newer version or another family. */
+/** An engine can open files from an older version of the same family, but not files from a newer version or another family. */
 function findIncompatibility(marker: StoreMarker, installed: InstalledBinding): string | undefined {
   const { binding, version, engineVersion } = installed
   if (marker.family !== binding.family) {

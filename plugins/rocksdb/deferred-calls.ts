@@ -26,9 +26,7 @@ export class DeferredBatch implements Omit<EngineBatch, 'write'> {
   }
 }
 
-/**
- * Returns a proxy for an iterator that is still being opened. Unlike an async generator, it closes that iterator even if it was never read.
- */
+/** Returns a proxy for an iterator that is still opening. An async generator would fail to close an iterator that was never read. */
 export function deferredIterator(
   opening: Promise<Required<Pick<AsyncIterator<Entry>, 'next' | 'return'>>>
 ): AsyncIterableIterator<Entry> {

@@ -97,7 +97,7 @@ export class EngineSession {
     return page.map(([key, stored]) => [key, this.#verify(key, stored)])
   }
 
-  /** Closes an iterator. Allowed even while the session is closing, because `close` uses it for the iterators that are still open. */
+  /** Closes an iterator. This is allowed while the session is closing, because `close` calls it for every iterator that is still open. */
   closeIterator(iteration: StoreIterator, iterator: EngineIterator): Promise<void> {
     this.#iterators.delete(iteration)
     if (this.#iterators.size === 0) this.#whenDrained?.()

@@ -50,7 +50,7 @@ const REOPEN_INTERVAL_MS = 1000
 const REOPEN_ATTEMPTS_MAX = 10
 const DRAIN_MS = 50
 const KEYS_PER_READ = 1000
-/** Free space required to reopen an engine, which flushes its write-ahead log to a table when it opens. */
+/** Free space required to reopen an engine. On opening, an engine flushes its write-ahead log to a table file. */
 const REOPEN_FREE_BYTES = 64 * 1024 * 1024
 
 const NOT_OPEN: KeyValueStoreInfo = { engine: 'not open', persistent: true }
@@ -78,7 +78,7 @@ export class EngineStore implements KeyValueStore {
   /** Set while the engine is being drained, closed and reopened. */
   #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
-  /** Number of running compactions. Reopening would have to wait for them, and would block all other calls in the meantime. */
+  /** Number of running compactions. Reopening the engine would have to wait for them, blocking all other calls in the meantime. */
   #compactions = 0
 
   constructor(private readonly options: EngineStoreOptions) {
@@ -157,7 +157,7 @@ export class EngineStore implements KeyValueStore {
     this.stats.iterations++
     if (isEmptyRange(range)) return noEntries()
     if (this.#session !== undefined && this.#reopening === undefined) return this.#session.iterate(range)
-    // Batches written after this call wait for the same promise and resume later, so the iterator does not see them.
+    // Later batches await the same promise and therefore run after the iterator is created, so the iterator does not see them.
     return deferredIterator(this.#awaitSession().then(session => session.iterate(range)))
   }
 
@@ -173,7 +173,7 @@ export class EngineStore implements KeyValueStore {
     await session.call(engine => engine.compact(range)).finally(() => this.#compactions--)
   }
 
-  /** Reopens the engine, because it writes a fresh `MANIFEST` only when it opens. */
+  /** Reopens the engine, because an engine writes a fresh `MANIFEST` file only when it opens. */
   async eraseKeyTraces(): Promise<boolean> {
     this.#assertOpen()
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return false
@@ -255,7 +255,7 @@ export class EngineStore implements KeyValueStore {
     if (sync) this.stats.syncedBatches++
   }
 
-  /** Starts recovery in the background. The caller still gets the failure and retries later, as it does for any full disk. */
+  /** Starts recovery in the background. The current call still fails, and its caller retries later, as after any disk-full error. */
   #recover(): void {
     if (this.#recovery.current !== undefined || performance.now() < this.#nextRecoveryMs) return
     this.#nextRecoveryMs = performance.now() + (this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)

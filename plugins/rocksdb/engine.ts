@@ -35,7 +35,7 @@ export interface EngineIterator {
   close(): Promise<void>
 }
 
-/** Memtable size. The store is written only at checkpoints, so a small one is enough. Engines keep up to two or three memtables. */
+/** Memtable size. It can be small because the store is written only at checkpoints. Engines keep up to two or three memtables. */
 export const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
 export const BLOCK_CACHE_BYTES = 16 * 1024 * 1024
 /** Approximate maximum size of the entries that an iterator returns at a time. */

@@ -8,13 +8,12 @@ import type { Engine } from './engine.js'
 /** A binding whose package is installed. It does not necessarily work on this machine. */
 export interface InstalledBinding {
   readonly binding: Binding
-  /** Version of the package. */
   readonly version: string
   /** Version of RocksDB or LevelDB, or undefined if the package does not include the engine's sources. */
   readonly engineVersion: string | undefined
   /** The file that `require` loads. */
   readonly entry: string
-  /** Whether the binary is prebuilt, as opposed to compiled on this machine against its libraries. */
+  /** True if the binary is prebuilt, false if it was compiled on this machine against the local libraries. */
   readonly isPrebuilt: boolean
 }
 

@@ -40,7 +40,7 @@ export function createStateStore(options: StateStoreOptions): EngineStore {
   })
 }
 
-/** Reads the marker before loading an engine, and makes it durable before an engine first opens the directory. */
+/** Opens the engine. The store marker is read before any engine is loaded, and is fsynced before an engine first opens the directory. */
 async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
   const { directory, fs, log } = options
   await requireDirectorySync(options)
@@ -108,7 +108,7 @@ async function choose(
   const sources: ProbeSources = {
     find: async installed => {
       const known = await cache.find(installed)
-      // If the operator has explicitly selected a binding that failed before, it may have been fixed since, so probe it again.
+      // Probe again if the operator has explicitly selected a binding that failed before, because the problem may have been fixed.
       return known?.works === false && engine !== 'auto' ? undefined : known
     },
     store: (installed, result) => cache.store(installed, result),

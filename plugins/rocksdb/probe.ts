@@ -9,7 +9,7 @@ export interface ProbeResult {
   readonly works: boolean
   /** The reason why the binding does not work. */
   readonly why?: string
-  /** Whether another probe would give the same result. That holds after a load failure or a crash, but not on a full disk, for example. */
+  /** Whether another probe would give the same result. True after a load failure or a crash, false after an error such as a full disk. */
   readonly isFinal: boolean
 }
 
@@ -19,7 +19,7 @@ const LOAD_FAILED = 3
 
 /**
  * The script for the child process. It is plain CommonJS in a string, so that it needs no loader and none of our source files. It writes,
- * closes, reopens, reads and iterates, to exercise code that may use instructions that this CPU lacks.
+ * closes, reopens, reads and iterates, because any of these code paths may use instructions that this CPU lacks.
  */
 const SCRIPT = `
 const [packageName, entry, location] = process.argv.slice(1)
@@ -71,8 +71,8 @@ run().then(() => process.exit(0), error => { console.error((error.cause || error
 `
 
 /**
- * Tests a binding in a child process, because an incompatible one can abort the process, which cannot be caught. The test runs inside the
- * store's `directory`, because a temporary directory may be on another disk or not writable.
+ * Tests a binding in a child process, because an incompatible binding can abort the process without a catchable error. The test runs inside
+ * the store's `directory`, because a temporary directory may be on another disk or not writable.
  */
 export async function probe(installed: InstalledBinding, directory: string): Promise<ProbeResult> {
   // A single executable application always runs the server, regardless of its arguments, so it cannot run the probe script.

@@ -3,9 +3,9 @@ import type { EngineBatch } from './engine.js'
 import { appendChecksum } from './value-checksum.js'
 
 /**
- * Maximum size of a batch, which engines build in off-heap memory. The limit is high because a checkpoint is a single batch that cannot be
- * split. It contains every change that was applied during the previous checkpoint or replayed from the journal, so rejecting it would crash
- * the process on every restart. The engines have been tested up to this size.
+ * Maximum size of a batch. Engines build batches in off-heap memory, and have been tested up to this size. The limit is high because a
+ * checkpoint is one batch that cannot be split. That batch holds every change that was applied while the previous checkpoint ran or was
+ * replayed from the journal, so rejecting it would crash the process on every restart.
  */
 export const BATCH_BYTES_MAX = 1500 * 1024 * 1024
 

@@ -19,7 +19,7 @@ export interface StoreMarker {
 /** The data format version that this release reads and writes. */
 export const MARKER_FORMAT = 1
 
-/** Releases up to 0.2.0 could use `@nxtedition/rocksdb` (RocksDB 9.7.4). `harperfast` can open the directories that it wrote. */
+/** Releases up to 0.2.0 could use `@nxtedition/rocksdb` (RocksDB 9.7.4). The `harperfast` binding can open those stores. */
 const RETIRED_BINDING = 'nxtedition'
 const MARKER_FILE = 'store.json'
 const MARKER_BYTES_MAX = 64 * 1024
@@ -33,8 +33,8 @@ export function engineLocation(directory: string): string {
 }
 
 /**
- * Reads and validates the marker. Returns undefined if no engine has used the directory. Throws if there are engine files but no marker: an
- * engine that opens the files of another engine or a newer version may report no error, show no data and delete the write-ahead log.
+ * Reads and validates the marker. Returns undefined if no engine has used the directory. Throws if there are engine files but no marker,
+ * because opening them with the wrong engine or an older version may silently show no data and delete the write-ahead log.
  */
 export async function readMarker(fs: FileSystem, directory: string): Promise<StoreMarker | undefined> {
   const names = await fs.list(directory)

@@ -3,7 +3,7 @@ import { StorageBusyError } from '../../src/storage/index.js'
 
 /**
  * Serializes writes. After a failed write, it rejects all further writes until `clearFailure` is called. Otherwise `rocksdb` 5 would append
- * after the torn record in its write-ahead log, acknowledge fsynced writes, and lose them all at the next startup.
+ * new records behind the torn record in its write-ahead log and acknowledge them, but lose them all at the next startup.
  */
 export class WriteQueue {
   readonly #mutex = new Mutex()

@@ -10,8 +10,8 @@ interface Target {
 }
 
 /**
- * Opens a TLS connection to another node, whose certificate must be valid for `host` and signed by a trusted CA. This node presents its own
- * certificate on request.
+ * Opens a TLS connection to a peer. The peer's certificate must be valid for `host` and signed by a trusted CA. This node presents its own
+ * certificate if the peer requests it.
  */
 export function dial({ host, port }: Target, config: PortConfig, secureContext: SecureContext): Socket {
   const socket = connect({

@@ -13,14 +13,14 @@ export function daysLeft(certificate: X509Certificate, nowMs: number): number {
   return Math.floor((expiryMs(certificate) - nowMs) / DAY_MS)
 }
 
-/** Returns whether the certificate expires within 30 days, or within a third of its lifetime if that is shorter (some last only a week). */
+/** Returns whether the certificate expires within 30 days or, for a short-lived certificate, within a third of its lifetime. */
 export function isExpiring(certificate: X509Certificate, nowMs: number): boolean {
   const endMs = expiryMs(certificate)
   const lifeMs = endMs - Date.parse(certificate.validFrom)
   return endMs - nowMs < Math.min(WARNING_MS, lifeMs / 3)
 }
 
-/** Returns the certificates whose expiry would break a port: its own, and the trusted CA that expires last. */
+/** Returns the certificates whose expiry would break a port: the port's own certificate, and the trusted CA that expires last. */
 export function criticalCertificates({ certificate, authority }: TlsMaterial): readonly X509Certificate[] {
   return authority === undefined ? [certificate] : [certificate, authority]
 }

@@ -30,8 +30,8 @@ export class HandshakeLog {
   failures = 0
   readonly #loggedMs = new Map<string, number>()
   /**
-   * The most recently closed TCP connection. A failed TLS socket has lost its peer address, but its connection closes just before the
-   * error.
+   * The most recently closed TCP connection. A failed TLS socket no longer knows its peer address, so the address is taken from the TCP
+   * connection, which closes just before the TLS error is emitted.
    */
   #closed: { readonly peer: string | undefined; readonly hasSpoken: boolean } | undefined
 

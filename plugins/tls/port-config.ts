@@ -126,7 +126,7 @@ function principalOf(settings: Settings): PortConfig['principal'] {
   return settings.string(`${SSL}.client-cert-principal`) as PortConfig['principal']
 }
 
-/** Takes each file from the first property in its list that is set. */
+/** Returns the configured PEM files. Each file has a list of candidate properties, and the first property that is set wins. */
 function pemOf(
   settings: Settings,
   demand: string,

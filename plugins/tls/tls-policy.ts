@@ -28,7 +28,7 @@ export function tlsPolicy(settings: Settings, prefix: 'axoniq.axonserver.ssl' | 
   // `protocol` gives the minimum version, whereas `enabled-protocols` lists every version.
   const allowed = isSingle ? VERSIONS.slice(VERSIONS.indexOf(listed[0]!)) : listed
   const suites = suitesOf(settings.list(`${prefix}.ciphers`), `${prefix}.ciphers`, warnings)
-  // OpenSSL would fall back to its default suites for a version that has none in the list.
+  // Disable each TLS version that has no suite in the list, because OpenSSL would fall back to its default suites for it.
   const versions = allowed.filter(version => suites?.some(suite => versionOf(suite) === version) ?? true)
   const [minVersion] = versions
   if (minVersion === undefined)

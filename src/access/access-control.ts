@@ -50,7 +50,7 @@ export class AccessControl implements AccessGate {
   readonly #loginBackoff: LoginBackoff
   readonly #networkBackoff: NetworkBackoff
   readonly #held = new Set<HeldCall>()
-  /** Rate-limits log lines about unauthenticated callers. It is separate so that they cannot crowd out lines about authenticated ones. */
+  /** Rate-limits log lines about unauthenticated callers. A separate limiter keeps them from crowding out all other rejections. */
   readonly #unauthenticatedLog: LogRateLimiter
   /** Rate-limits log lines about authenticated callers that lack a permission. */
   readonly #unauthorizedLog: LogRateLimiter
@@ -89,7 +89,7 @@ export class AccessControl implements AccessGate {
   }
 
   async login(name: string, password: string, from: string): Promise<Identity> {
-    // No user can have such a long name, and `LoginBackoff` would retain it in memory.
+    // Reject overlong names early: no user can have one, and `LoginBackoff` would retain it in memory.
     if (name.length > NAME_CHARACTERS_MAX)
       throw this.#reject('wrong password', { from }, 'Invalid user name or password')
     const user = this.#accounts().user(name)
@@ -109,7 +109,7 @@ export class AccessControl implements AccessGate {
     if (cached !== undefined) return cached
     if (user !== undefined && this.#passwordCache.has(key, password, user.shown)) return user
     const isVerified = await this.options.passwords.verify(password, user?.shown)
-    // Authenticators run after the slow hash so that it throttles guesses for them too. They never see a registered user's password.
+    // Run the authenticators after the slow hash, which throttles guessing against them too. They never see a registered user's password.
     const external = user === undefined ? await this.authenticated.authenticate(request) : undefined
     // Check the backoff again after waiting; otherwise an attacker could test many passwords concurrently.
     checkBackoff()
@@ -159,7 +159,7 @@ export class AccessControl implements AccessGate {
     }
   }
 
-  /** Revalidates the callers of open calls with the authenticators, and terminates calls that are now rejected. Call every few seconds. */
+  /** Revalidates the caller of each open call with the authenticators, and terminates the call if rejected. Call every few seconds. */
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
     for (const { identity } of this.#held) if (identity.roles !== undefined) identities.add(identity)

@@ -28,7 +28,7 @@ export class AuthenticationCache {
   /** Calls that are waiting for an authentication that an earlier call started. */
   readonly waiting = new NetworkQuota(WAITING_LIMITS)
   readonly #byKey = lruCache<string, Caller>(ENTRIES_MAX)
-  /** Also contains evicted callers that an open stream or a session still references. */
+  /** Callers by identity, including callers that were evicted from the cache but are still used by an open stream or a session. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()
   readonly #pending = new Map<string, Promise<Identity | undefined>>()
   readonly #secret = randomBytes(32)
@@ -73,8 +73,8 @@ export class AuthenticationCache {
   }
 
   /**
-   * Returns the identity's grants, or undefined if it has expired or was revoked. An identity that is not in this cache arrived with a
-   * forwarded call, and the forwarding node revalidates it.
+   * Returns the identity's grants, or undefined if it has expired or was revoked. An identity that is not in this cache must have arrived
+   * with a forwarded call, in which case the forwarding node is responsible for revalidating it.
    */
   grantsOf(identity: Identity): Grants | undefined {
     const caller = this.#byIdentity.get(identity)
@@ -111,7 +111,7 @@ export class AuthenticationCache {
     return identity
   }
 
-  /** The key covers everything that an authenticator sees. The token comes last because only it can contain the separator. */
+  /** Returns a cache key that covers all authenticator input. The token comes last, because no other field can contain the separator. */
   #keyOf({
     from,
     certificate = '',

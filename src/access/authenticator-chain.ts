@@ -16,7 +16,7 @@ export interface AuthenticationResult {
 
 interface Link {
   readonly authenticator: Authenticator
-  /** The quota is per authenticator, so that a hung one cannot lock out the callers that earlier ones accept. */
+  /** Each authenticator has its own quota, so that if it hangs, callers accepted by earlier authenticators are unaffected. */
   readonly pending: NetworkQuota
 }
 
@@ -46,8 +46,9 @@ export class AuthenticatorChain {
   }
 
   /**
-   * Returns the first authenticator's result that identifies the caller, or undefined if none does or one rejects the caller. Returns a
-   * promise only if an authenticator does. Throws AXONIQ-1500 if one fails, and AXONIQ-1900 if one has too many pending requests.
+   * Returns the result of the first authenticator that identifies the caller, or undefined if the caller is unknown or rejected. Returns a
+   * promise only if an authenticator is asynchronous. Throws AXONIQ-1500 if an authenticator fails, and AXONIQ-1900 if it is overloaded
+   * with pending requests.
    */
   authenticate(
     request: AuthenticationInput,
@@ -89,7 +90,7 @@ export class AuthenticatorChain {
     throw new Error(`timed out after ${DEADLINE_MS} ms`)
   }
 
-  /** The cause is only logged, because the caller is not authenticated. */
+  /** Handles a failed authenticator. The cause is logged but not sent to the caller, who is not authenticated. */
   #failed({ name }: Authenticator, error: unknown): undefined {
     if (error instanceof ServerError && error.code === 'AXONIQ-1001') return undefined
     this.failures++

@@ -31,6 +31,6 @@ export interface Principal {
   readonly name: string
   /** Each entry is `ROLE@context`, or just `ROLE` for all contexts. */
   readonly roles: readonly string[]
-  /** Caches this result for less than `accesscontrol.cache-ttl`, for example only until the token expires. */
+  /** Shortens the cache lifetime of this result below `accesscontrol.cache-ttl`, for example to the token's remaining validity. */
   readonly ttlMs?: number
 }

@@ -47,7 +47,7 @@ export function allows(grants: Grants, operation: Operation, context: string | u
   return required.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
 }
 
-/** Returns whether listings include the context: the caller has a role in it, or may view the whole cluster's configuration. */
+/** Returns whether the caller may see the context in listings. That requires a role in it, or access to the cluster configuration. */
 export function canViewContext(grants: Grants, context: string): boolean {
   const hasRole = grants.some(grant => grant.context === context || grant.context === ALL_CONTEXTS)
   return hasRole || [...CLUSTER_ROLES].some(role => has(grants, role, ADMIN_CONTEXT))

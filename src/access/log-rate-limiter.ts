@@ -14,8 +14,8 @@ export class LogRateLimiter {
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
   /**
-   * Returns undefined if the caller's next line must be suppressed. Otherwise returns log fields that report how many lines, of any caller,
-   * were suppressed since the last one.
+   * Returns undefined if the caller's next line must be suppressed. Otherwise returns log fields with the number of lines that were
+   * suppressed, across all callers, since the last logged line.
    */
   next(caller: string): { readonly skipped?: number } | undefined {
     const nowMs = this.clock.monotonicMs()

@@ -5,7 +5,7 @@ import { type Clock, lruCache } from '../kernel/index.js'
 const FREE_FAILURES = 5
 const FIRST_WAIT_MS = 1_000
 const WAIT_MS_MAX = 60_000
-/** A key's failures are forgotten this long after the last one. */
+/** Failed logins for a key are forgotten after this long without a new failure. */
 export const FAILURE_TTL_MS = 15 * 60_000
 const KEYS_MAX = 10_000
 

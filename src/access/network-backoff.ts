@@ -2,7 +2,7 @@ import type { LRUCache } from 'lru-cache'
 import { type Clock, lruCache } from '../kernel/index.js'
 import { backoffMs, FAILURE_TTL_MS } from './login-backoff.js'
 
-/** The backoff reaches its maximum at this many names. */
+/** Number of distinct failed user names at which the backoff reaches its maximum. */
 const NAMES_MAX = 12
 const NETWORKS_MAX = 10_000
 
@@ -17,7 +17,7 @@ interface Guess {
  * users behind a proxy share one address, and a script that retries an outdated password must not delay the others.
  */
 export class NetworkBackoff {
-  /** Each network's names, sorted by the time of their last failure. */
+  /** The user names that failed from each network, sorted by the time of their last failure. */
   readonly #networks: LRUCache<string, readonly Guess[]>
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
@@ -25,8 +25,8 @@ export class NetworkBackoff {
   }
 
   /**
-   * Returns the time until the network may try this name, or 0 if it may try now. For a name that has already failed, every failure
-   * restarts the delay; for other names, only the failure of a new name does.
+   * Returns the time until the network may try this user name, or 0 if it may try now. If this name has failed before, the delay runs from
+   * the network's latest failure. Otherwise it runs from the last time that a new name failed.
    */
   waitMs(network: string, name: string): number {
     const guesses = this.#recent(network)
@@ -42,7 +42,7 @@ export class NetworkBackoff {
     this.#networks.set(network, guesses.slice(-NAMES_MAX))
   }
 
-  /** Clears the failures of this name only; otherwise the owner of one account could reset the backoff and attack all others. */
+  /** Clears the failures of this name only. Otherwise an attacker with one valid account could reset the backoff by logging in. */
   succeeded(network: string, name: string): void {
     if (this.#networks.has(network))
       this.#networks.set(network, this.#without(network, name), { noUpdateTTL: true })

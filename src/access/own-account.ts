@@ -3,7 +3,7 @@ import type { AccessState } from './access-records.js'
 import { applicationId, userId } from './account-index.js'
 import { allows, type Grants } from './grants.js'
 
-/** Throws AXONIQ-1001 if the caller is this user. Users cannot change or delete their own accounts, so the last administrator remains. */
+/** Throws AXONIQ-1001 if the caller is `user`. Users cannot change or delete their own accounts, so an administrator always remains. */
 export function rejectOwnAccountChange(caller: Identity | undefined, user: string): void {
   if (caller?.id === userId(user))
     throw new ServerError('AXONIQ-1001', 'You cannot change your own account. Ask another administrator')

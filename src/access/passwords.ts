@@ -32,7 +32,7 @@ export class Passwords {
     return ['scrypt', COST.N, COST.r, COST.p, salt.toString('base64'), key.toString('base64')].join('$')
   }
 
-  /** Returns whether the password matches the hash. For an unknown user, pass undefined: the check takes equally long and returns false. */
+  /** Returns whether the password matches the hash. For an unknown user, pass undefined: the check takes just as long, and fails. */
   async verify(password: string, storedHash: string | undefined): Promise<boolean> {
     const [, N, r, p, salt = '', key = ''] = (storedHash ?? this.#dummyHash).split('$')
     const cost = { N: Number(N), r: Number(r), p: Number(p) }

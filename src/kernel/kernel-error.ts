@@ -3,7 +3,7 @@ import { KERNEL_ERRORS, type KernelErrorCode } from './kernel-error-table.js'
 type Placeholder<Text> = Text extends `${string}{${infer Name}}${infer Rest}`
   ? Word<Name> | Placeholder<Rest>
   : never
-/** Braces that contain a space are sample code in a remedy, not a placeholder. */
+/** Excludes names that contain a space. In a remedy, such text in braces is sample code rather than a placeholder. */
 type Word<Name> = Name extends `${string} ${string}` ? never : Name
 
 /** The placeholder values that the message and remedy of an error code require. */

@@ -13,7 +13,7 @@ export function lruCache<Key extends {}, Value extends {}>(
   expiry?: CacheExpiry
 ): LRUCache<Key, Value> {
   return new LRUCache({
-    // The `max` option would preallocate every slot.
+    // Use `maxSize`, because the `max` option would preallocate every slot.
     maxSize: entriesMax,
     sizeCalculation: () => 1,
     ...(expiry && {

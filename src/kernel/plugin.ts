@@ -98,7 +98,7 @@ export interface Plugin<State = unknown, Own extends string = never> {
   stop?(context: PluginContext<Own>, state: State): Promise<void> | void
 }
 
-/** Defines a plugin. Returns its argument, and exists so that TypeScript can infer `State` and the plugin's own property names. */
+/** Defines a plugin. It only returns its argument, which lets TypeScript infer `State` and the plugin's own property names. */
 export function definePlugin<State, Own extends string = never>(
   plugin: Plugin<State, NoInfer<Own | MapPrefix<Own>>> & {
     readonly config?: readonly PropertyDeclaration<Own>[]

@@ -7,7 +7,7 @@ export interface PeerAddress {
   readonly port: number
 }
 
-/** The target of a call: a node name, or an address. A joining node knows an address before it knows any names. */
+/** The target of a call: a node name or an address. A joining node calls by address, because it does not know any node names yet. */
 export type PeerTarget = string | AddressTarget
 
 interface AddressTarget extends PeerAddress {

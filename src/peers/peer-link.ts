@@ -19,7 +19,7 @@ export interface PeerInfo {
 
 /** Manages the connections to other nodes. The cluster supplies the membership and is notified of connectivity changes. */
 export interface PeerLink {
-  /** Why peers cannot reach this node, such as a port in use, or undefined if they can. A node with peers must not start if it is set. */
+  /** Why peers cannot reach this node (for example, the port is in use), or undefined. If set, a node that has peers must not start. */
   readonly problem: string | undefined
   /** Sets the other nodes of the cluster. Connections to them are maintained, and connections to removed nodes are closed. */
   setMembers(nodes: ReadonlyMap<string, PeerAddress>): void
@@ -28,8 +28,9 @@ export interface PeerLink {
   /** Returns every cluster member, and every other node that this node has sent something to. */
   peers(): readonly PeerInfo[]
   /**
-   * Registers a listener for every inbound handshake, including those rejected for belonging to another cluster. The port opens before most
-   * listeners exist, so a new listener is first given the latest handshake from a node that considers this node a member of its cluster.
+   * Registers a listener for every inbound handshake, including handshakes rejected because the caller belongs to another cluster. The port
+   * opens before most listeners register, so each new listener first receives a replay: the latest handshake from a peer that considers
+   * this node a member of its cluster.
    */
   onHandshake(listener: (handshake: PeerHandshake) => void): void
   /** Registers a listener that is called when a peer connects or disconnects. */

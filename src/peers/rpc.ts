@@ -10,8 +10,8 @@ interface Codec<T> {
 }
 
 /**
- * A unary method that nodes call on each other. Messages are not validated, because peers are authenticated. A cluster runs mixed
- * releases during an upgrade, so add optional members to the messages, and never rename a member or a path.
+ * A unary method that nodes call on each other. Messages are not validated, because peers are authenticated. A cluster runs mixed releases
+ * during an upgrade, so new message fields must be optional, and fields and paths must never be renamed.
  */
 export interface RpcMethod<Request, Response> extends Pick<NodeCallRequest, 'path' | 'lane'> {
   /** Default: 2 seconds. */
@@ -28,7 +28,7 @@ export interface BroadcastResult<Response> {
   readonly responses: ReadonlyMap<string, Response>
   /** The nodes whose call failed or timed out. */
   readonly failed: readonly string[]
-  /** The subset of `failed` whose release does not have the method. */
+  /** The nodes in `failed` that run a release without this method. */
   readonly unsupported: readonly string[]
 }
 

@@ -20,7 +20,7 @@ export interface NodeService {
 
 export const NodeService = token<NodeService>('peers/NodeService@1')
 
-/** Makes the client-facing methods available to peers, which forward their clients' calls. The gRPC plugin registers them once ready. */
+/** Exposes the client-facing methods to peers, so that they can forward client calls. The gRPC plugin registers them when it is ready. */
 export interface ClientMethods {
   serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void
 }
@@ -39,7 +39,7 @@ export class ServedMethods implements ClientMethods {
 
   constructor(private readonly node: string) {}
 
-  /** Registers the methods that only nodes may call. While `methods` returns undefined (not ready), it is retried on each call. */
+  /** Registers the methods that only nodes may call. `methods` returns undefined until they are ready, and is re-evaluated until then. */
   serveNodes(methods: () => readonly GrpcMethod[] | undefined): void {
     this.#nodeMethods = methods
     this.#forNodes = undefined
@@ -61,7 +61,7 @@ export class ServedMethods implements ClientMethods {
     return method
   }
 
-  /** Returns the rights for a call: unrestricted if a peer calls a node method on its own behalf, otherwise those of its client. */
+  /** Returns the rights of the client on whose behalf a peer calls. A peer that calls a node method on its own behalf has all rights. */
   rightsOf(method: GrpcMethod, context: string, caller: string | undefined): CallRights {
     const { path, anyContext, operation = 'AUTHENTICATED' } = method
     if (caller === undefined && this.#forNodes?.has(path)) return ALL_RIGHTS

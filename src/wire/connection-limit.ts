@@ -1,12 +1,12 @@
 import type { Server, Socket } from 'node:net'
 
-/** Up to this many untrusted connections are never evicted: they are likely health probes or clients about to authenticate. */
+/** Eviction starts only above this many untrusted connections. The first few are likely health probes or clients about to log in. */
 const UNTRUSTED_EXEMPT_MAX = 8
 
 /**
  * Limits the number of connections on a port so that unauthenticated clients cannot lock others out. When the port is full, a new
- * connection evicts the oldest untrusted connection of the address that has the most. A new connection is rejected only if the port is full
- * of trusted connections.
+ * connection evicts an untrusted connection: the oldest from the address with the most untrusted connections. A new connection is rejected
+ * only if the port is full of trusted connections.
  */
 export class ConnectionLimit {
   /** Number of connections that were rejected or evicted. */
@@ -16,7 +16,7 @@ export class ConnectionLimit {
   readonly #byPeer = new Map<string, Socket>()
   /** Untrusted connections by remote address, oldest first. No set is empty. */
   readonly #untrustedByAddress = new Map<string, Set<Socket>>()
-  /** The largest of those sets. Updated only when a set grows, because a search on every new connection would be too expensive. */
+  /** The largest set in `#untrustedByAddress`. Updated only when a set grows, because searching on every connection is too expensive. */
   #largest = new Set<Socket>()
   #untrustedCount = 0
 
@@ -85,7 +85,7 @@ export class ConnectionLimit {
     this.#updateServerLimit()
   }
 
-  /** Lets the server accept one connection over the limit as long as another connection can be evicted for it. */
+  /** Lets the server accept one connection over the limit, provided that an existing connection can be evicted in exchange. */
   #updateServerLimit(): void {
     this.server.maxConnections = this.connectionsMax + (this.#untrustedCount > UNTRUSTED_EXEMPT_MAX ? 1 : 0)
   }

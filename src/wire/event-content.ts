@@ -16,8 +16,8 @@ export interface EventContent {
 }
 
 /**
- * Decodes a stored event, which is a plain `Event`, a 0 byte followed by a `TaggedEvent`, or a 1 byte followed by an `Event`. The two
- * prefixed forms report `token` as their sequence number. Throws `MalformedMessageError`.
+ * Decodes a stored event. It has one of three forms: a plain `Event`, a 0 byte followed by a `TaggedEvent`, or a 1 byte followed by an
+ * `Event`. For the two prefixed forms, `token` is reported as the sequence number. Throws `MalformedMessageError`.
  */
 export function readEventContent(stored: Buffer, token = 0): EventContent {
   if (stored[0] === 0) return readTagged(stored.subarray(1), token)

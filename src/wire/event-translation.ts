@@ -17,7 +17,7 @@ const Classic = {
 const Payload = { type: 1, revision: 2, data: 3 } as const
 const Dcb = { id: 1, timestamp: 2, name: 3, version: 4, payload: 5, metaData: 6 } as const
 const Tagged = { event: 1, tag: 2 } as const
-/** Field numbers of a `Tag`, which are also those of a protobuf map entry. */
+/** Field numbers of a `Tag`. A protobuf map entry uses the same numbers. */
 const Pair = { key: 1, value: 2 } as const
 const TEXT_VALUE = 1
 
@@ -77,7 +77,7 @@ export function toClassicEvent(
   ])
 }
 
-/** Encodes the aggregate fields of a classic `Event`. Appended to an encoded event, they override its existing values. */
+/** Encodes the aggregate fields of a classic `Event`. Appending the result to an encoded event overrides that event's aggregate. */
 export function encodeAggregateFields({ type, id }: AggregateKey, sequenceNumber: number): Buffer {
   return Buffer.concat([
     wrapMessage(Classic.aggregateId, id),
@@ -107,7 +107,7 @@ export function isAggregateType(key: Buffer): boolean {
   return key.length > 0 && isUtf8(key)
 }
 
-/** Returns the aggregate that a `TaggedEvent` is presented under: its first tag in byte order that is valid UTF-8, if there is one. */
+/** Derives the aggregate of a `TaggedEvent` from the first of its valid UTF-8 tags in byte order. Undefined if there is none. */
 export function firstAggregate(tagged: Buffer): AggregateKey | undefined {
   return readOccurrences(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 
-/** Each port's share of the descriptors that are not reserved for files. The HTTP share applies to each of up to two ports. */
+/** Each port's share of the unreserved file descriptors. There can be two HTTP ports, and each gets the `http` share. */
 const SHARES = { grpc: 0.7, internal: 0.1, http: 0.1 }
 const RESERVED_DESCRIPTORS = 4096
-/** Share of the reserve for event files. The rest is for the journal, the state store, reads and outbound connections. */
+/** Share of the reserved descriptors for event files. The rest are for the journal, the state store, reads and outbound connections. */
 const CONTEXTS_SHARE = 0.5
 
 let cachedLimit: number | undefined
@@ -15,8 +15,8 @@ export function fileDescriptorLimit(): number {
 }
 
 /**
- * Returns the maximum number of connections that a port may accept. Even with all ports full, descriptors remain for the journal, event
- * files, the state store and outbound connections: half of a small limit, otherwise 4,096 or an eighth, whichever is greater.
+ * Returns the maximum number of connections for a port. Some descriptors are reserved for the journal, event files, the state store and
+ * outbound connections. The reserve is 4,096 or an eighth of the limit, whichever is greater, but at most half of the limit.
  */
 export function connectionBudget(port: keyof typeof SHARES, descriptors = fileDescriptorLimit()): number {
   return Math.floor(portDescriptors(descriptors) * SHARES[port])

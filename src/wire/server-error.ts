@@ -5,13 +5,13 @@ export interface ServerErrorOptions {
   readonly cause?: unknown
   /** Overrides the code's default gRPC status, for calls where clients expect a different one. */
   readonly status?: GrpcStatus
-  /** The exact gRPC status description, for errors whose text released clients match. Defaults to the code and the message. */
+  /** The exact gRPC status description. Set it if released clients match on the text. Defaults to the code and the message. */
   readonly description?: string
 }
 
 const BRAND = Symbol.for('myelin:ServerError')
 
-/** An expected failure with a code from the error table. It is mapped to a gRPC status and to an HTTP status in one place each. */
+/** An expected failure with a code from the error table. The code determines both the gRPC status and the HTTP status. */
 export class ServerError extends Error {
   override readonly name = 'ServerError'
   readonly status: GrpcStatus | undefined

@@ -15,7 +15,7 @@ export interface PortTls {
    * between nodes accepts any certificate, so that the reason can be sent to the rejected node.
    */
   refusalOf(socket: TLSSocket, host: string): string | undefined
-  /** Returns the application named in the client certificate, or undefined if there is no certificate or this port ignores its name. */
+  /** Returns the application named in the client certificate, or undefined if there is none or this port ignores certificate names. */
   clientOf(socket: Socket): string | undefined
 }
 

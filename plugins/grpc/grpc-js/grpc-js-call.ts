@@ -105,9 +105,9 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   }
 
   /**
-   * When a client disappears, Node.js emits `end` before the stream closes, so a half-close counts only if the stream is still open in the
-   * next event loop iteration. A Node.js client also half-closes a cancelled call before resetting it, so a half-close that commits waits
-   * one round trip for that reset.
+   * Handles the end of the request. Node.js also emits `end` when a client disappears, so this is a half-close only if the stream is still
+   * open in the next event loop iteration. A Node.js client also half-closes a cancelled call before it resets the stream. If the
+   * half-close would commit the call, the server therefore waits one round trip for a possible reset.
    */
   onComplete(): void {
     const end = () => {
@@ -137,7 +137,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     this.call.stream.resume()
   }
 
-  /** Resets the stream after the status, or a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1). */
+  /** Resets the stream once the status is sent, because a client that never half-closes would keep it open (RFC 9113 §8.1). */
   #resetIfStillOpen(): void {
     const { stream } = this.call
     if (this.#hasEnded || stream.closed) return

@@ -13,7 +13,7 @@ export function afterRoundTrip(session: Http2Session | undefined, task: () => vo
   trips.after(task)
 }
 
-/** Keeps one PING in flight at a time. Tasks added in the meantime share the next one. */
+/** Keeps at most one PING in flight. Tasks that are added in the meantime share the next PING. */
 class RoundTrips {
   #waiting: (() => void)[] = []
   #isInFlight = false
@@ -32,7 +32,7 @@ class RoundTrips {
     this.#isInFlight = true
     const end = () => {
       this.#isInFlight = false
-      // Node.js sends a PING acknowledgment ahead of the other frames in the same write, so a reset may be right behind it.
+      // Defer the tasks: Node.js sends a PING acknowledgment ahead of the other frames in a write, so a reset may follow immediately.
       for (const task of tasks) setImmediate(task)
       this.#sendPing()
     }

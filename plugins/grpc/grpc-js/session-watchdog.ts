@@ -5,13 +5,13 @@ interface SessionState {
   hasPreface: boolean
   checks: number
   bytesRead: number
-  /** The socket's `bytesWritten` before the PING that probes an idle session, or undefined if no probe is pending. */
+  /** The socket's `bytesWritten` just before an idle session was probed with a PING. Undefined if no probe is pending. */
   bytesWritten: number | undefined
 }
 
 /**
- * Closes connections that never send the HTTP/2 preface, and those that are stuck after a protocol error, where Node.js stops reading and
- * writing and does not notice a disconnect. A client that is merely idle stays connected.
+ * Closes connections that never send the HTTP/2 preface, and connections that are stuck after a protocol error. In that state, Node.js
+ * neither reads nor writes, and does not notice a disconnect. A client that is merely idle stays connected.
  */
 export class SessionWatchdog {
   dropped = 0

@@ -35,7 +35,7 @@ export class OwnTransport implements Transport {
       flushScheduler: new FlushScheduler(),
       throttle: new UnauthenticatedThrottle(),
       nowMs: () => clock.monotonicMs(),
-      // A client that never sends anything gets as much time as one that has gone silent.
+      // A client that never sends a preface gets the same timeout as a client that stops responding to keepalive pings.
       prefaceTimeoutMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
       onCall: (call, path) => this.#serve(call, path)
     }

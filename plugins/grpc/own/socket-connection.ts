@@ -14,9 +14,9 @@ export interface SocketOptions extends GrpcOptions {
 
 /** How long a client has to close its side after the server has ended the connection. */
 const CLOSING_MS = 1000
-/** Unauthenticated input is processed in slices of this size. The first is never throttled, so that a new client can authenticate. */
+/** Unauthenticated input is processed in slices of this size. The first slice is never throttled, so that a client can authenticate. */
 const SLICE_BYTES = 2048
-/** After a slower read, yield to other connections and timers. Node.js would otherwise read up to 2 MiB from one socket in a row. */
+/** If a read takes longer than this, yield to the event loop. Node.js would otherwise read up to 2 MiB from one socket in a row. */
 const READ_MS_MAX = 10
 
 /** Binds a `GrpcConnection` to its TCP or TLS socket. */
@@ -97,7 +97,7 @@ export class SocketConnection implements ByteSink {
   #waitForThrottle(rest: Buffer): void {
     this.socket.pause()
     this.#resumeReading = () => {
-      // The socket emits no data until this function returns, by which time it may have been paused again.
+      // Resuming first is safe: the socket emits no data until this function returns, and the next call can pause it again.
       this.socket.resume()
       this.#readUnauthenticated(rest)
     }

@@ -16,7 +16,7 @@ export interface CallLaneOptions extends ReconnectOptions {
   readonly onChange: () => void
 }
 
-/** The calls to one node on one lane. Calls are queued while the lane is connecting, and fail fast after a failed attempt. */
+/** Outbound calls to one node on one lane. They are queued while the lane connects, and fail fast after a failed connection attempt. */
 export class CallLane {
   readonly #connection: ReconnectingConnection
   #calls: OutboundCalls | undefined

@@ -26,14 +26,14 @@ interface PeerLanes {
 
 /** Maximum number of nodes that can be called by address at the same time. */
 const ADDRESSES_MAX = 64
-/** Key suffix for an address that is called without a cluster. Metrics omit such entries, which duplicate a named node. */
+/** Key suffix for addresses that are called with `inAnyCluster`. Metrics omit these entries, because they duplicate a named node. */
 const ANY_CLUSTER = ' (any cluster)'
 const IDLE_MS = 10_000
 
 /** Makes calls to all peers. Each peer gets two connections, so that a command never queues behind a megabyte of events. */
 export class PeerCalls implements NodeCalls {
   readonly #nodes = new Map<string, PeerLanes>()
-  /** Nodes called by address, as a joining node does before it knows any names. Idle connections to them are closed. */
+  /** Nodes that are called by address, because a joining node knows no node names yet. These connections are closed when idle. */
   readonly #addresses = new Map<string, PeerLanes>()
   #isClosed = false
 
@@ -69,7 +69,7 @@ export class PeerCalls implements NodeCalls {
     data.connect()
   }
 
-  /** Skips any reconnection backoff, because the node has contacted this one and is therefore alive. */
+  /** Skips any reconnection backoff. Called when the peer has contacted this node and is therefore alive. */
   wake(node: string): void {
     const lanes = this.#nodes.get(node)
     lanes?.messages.wake()

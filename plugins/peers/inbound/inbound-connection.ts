@@ -62,7 +62,7 @@ export class InboundConnection {
   readonly #handshakeTimer: Timer
   #caller: Pick<Hello, 'node' | 'cluster'> | undefined
   #handler: LaneHandler | undefined
-  /** Set after the caller's hello, until it has proved that it knows the internal token. */
+  /** Set from the arrival of the caller's hello until the caller has proved that it knows the internal token. */
   #transcript: HandshakeTranscript | undefined
 
   constructor(
@@ -150,7 +150,7 @@ export class InboundConnection {
     this.#handler = this.listener.completeHandshake(this, hello, proof)
   }
 
-  /** Returns why the certificate does not match the node that the caller claims to be, or undefined if it does. */
+  /** Checks that the certificate belongs to the node that the caller claims to be. Returns the problem, or undefined if it matches. */
   #checkCertificate({ node, address }: Hello): string | undefined {
     const { tls, hostOf } = this.listener.options
     if (tls === undefined) return undefined
@@ -164,7 +164,7 @@ export class InboundConnection {
   }
 }
 
-/** Copies the header, which is a view of the read buffer, because it is retained until the proof arrives. */
+/** Copies the hello's header, because the hello is retained until the proof arrives and the header is a view of the read buffer. */
 function ownCopy(hello: Hello): Hello {
   return { ...hello, header: Buffer.from(hello.header) }
 }

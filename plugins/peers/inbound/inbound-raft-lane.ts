@@ -14,7 +14,7 @@ interface Replies {
   refuse(members: readonly GroupMember[]): void
 }
 
-/** Number of rejected members to remember, so that the sender is notified only once for each. The set is cleared when it is full. */
+/** Maximum number of rejected members to remember, so that each is reported to the sender only once. A full set is cleared. */
 const REFUSED_MAX = 1024
 
 /** Passes the Raft messages that a peer sends on one lane to the Raft driver. */
@@ -49,7 +49,7 @@ export class InboundRaftLane implements LaneHandler {
     return message === undefined ? [] : [message]
   }
 
-  /** Drops messages addressed to a former member on this node, which the current member must not receive, and notifies the sender. */
+  /** Drops messages addressed to a former group member on this node, and notifies the sender. The current member must not see them. */
   #addressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
     const receiver = this.options.receiver()
     const isMember = ({ group, message }: GroupMessage) => receiver?.isMember?.(group, message.to) ?? true

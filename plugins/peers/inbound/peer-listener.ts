@@ -26,7 +26,7 @@ export interface PeerListenerOptions extends HandshakeOptions {
 
 /** Maximum number of connections in the TLS handshake. Beyond that, the oldest is evicted. */
 const TLS_HANDSHAKES_MAX = 256
-/** Maximum number of connections in the peer handshake. Beyond that, the oldest from the address with the most is evicted. */
+/** Maximum number of connections in the peer handshake. At the limit, the address with the most connections loses its oldest. */
 const PENDING_MAX = 64
 /** Maximum number of connections from non-members. Beyond that, the oldest is evicted. */
 const NON_MEMBERS_MAX = 256
@@ -43,7 +43,7 @@ export class PeerListener implements ConnectionOwner {
   readonly #open = new Set<InboundConnection>()
   readonly #pending = new Set<InboundConnection>()
   readonly #nonMembers = new Set<InboundConnection>()
-  /** Connections by lane and node. A second connection implies that the first is dead, even if it has not been closed. */
+  /** Connections by lane and node. A new connection for the same key implies that the old connection is dead, even if still open. */
   readonly #lanes = new Map<string, InboundConnection>()
   #knownNodes = 0
   #isListening = false
@@ -92,14 +92,14 @@ export class PeerListener implements ConnectionOwner {
     if (!this.#isListening) return
     this.#isListening = false
     this.#connections.stopAccepting()
-    // Wait for the responses from this event loop iteration, which are written only at its end.
+    // Let the responses from this event loop iteration go out first. They are written only at the end of the iteration.
     await yieldToEventLoop(this.options.clock)
     for (const connection of this.#open) connection.finish()
     await this.#connections.closed(DRAIN_MS)
     this.#connections.destroy()
   }
 
-  /** Completes the handshake and returns the lane's handler, or undefined if the caller was rejected and sent the reason. */
+  /** Completes the handshake and returns the lane's handler. If the caller is rejected, sends it the reason and returns undefined. */
   completeHandshake(connection: InboundConnection, hello: Hello, proof?: string): LaneHandler | undefined {
     const { identity, onHandshake, serve, isKnown } = this.options
     const { node, incarnation } = identity
@@ -120,13 +120,13 @@ export class PeerListener implements ConnectionOwner {
     if (isKnown(hello.node)) this.#connections.trust(connection.frames.peer)
     else this.#addNonMember(connection)
     connection.frames.write(encodeWelcome({ node, incarnation, proof }))
-    // A node that calls by address may hold one connection to each of this node's addresses.
+    // Calls by address do not replace earlier connections, because the caller may be connected to several addresses of this node.
     const isOnlyOne = hello.lane !== Lane.snapshot && hello.target !== ''
     if (isOnlyOne) this.#replace(`${hello.lane}/${hello.node}`, connection)
     return serve(hello, connection.frames)
   }
 
-  /** Closes existing connections whose callers `refusalOf` now rejects. */
+  /** Checks all open connections against `refusalOf`, and closes those that it now rejects. */
   revalidate(refusalOf: (node: string, cluster: string | undefined) => string | undefined): void {
     for (const connection of [...this.#open]) {
       const { caller } = connection
@@ -171,7 +171,7 @@ export class PeerListener implements ConnectionOwner {
     if (this.#pending.size > PENDING_MAX) this.#evictOldest(this.#pending, this.#busiestAddress())
   }
 
-  /** Returns the pending connections of the address with the most, so that a flood from one address evicts only its own connections. */
+  /** Returns the pending connections of the busiest address, so that a flood from one address evicts only its own connections. */
   #busiestAddress(): InboundConnection[] {
     const byHost = [...groupBy(this.#pending, ({ host }) => host).values()]
     return byHost.reduce((busiest, others) => (others.length > busiest.length ? others : busiest))

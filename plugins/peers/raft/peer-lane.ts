@@ -26,11 +26,11 @@ export interface LaneEvents {
   onLost(kind: DisconnectKind, reason: string | undefined): void
   /** Called when the queue has drained. */
   onDrained(): void
-  /** Called when the peer does not host the members in `gone` or, if none are listed, is not the node that was called. */
+  /** Called when the peer does not host the members listed in `gone`. An empty list means that the wrong node or process was reached. */
   onGone(gone: GoneNotice): void
 }
 
-/** Sends Raft messages to one peer over a dedicated connection. Messages can be lost while it is down; Raft retransmits them. */
+/** Sends Raft messages to one peer over a dedicated connection. Messages may be lost while disconnected; Raft retransmits them. */
 export class PeerLane {
   readonly queue: LaneQueue
   readonly stats = { frames: 0, messages: 0, bytes: 0, dropped: 0 }

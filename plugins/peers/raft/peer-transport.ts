@@ -10,7 +10,7 @@ export interface PeerTransportOptions extends OutboundOptions {
 
 export type PeerStats = ReturnType<typeof statsOf>
 
-/** The Raft transport. It keeps two connections to each peer, and opens one more for each state transfer. */
+/** The Raft transport. It keeps two connections to each peer, and opens an additional connection for each state transfer. */
 export class PeerTransport implements Transport {
   readonly #peers = new Map<string, Peer>()
   readonly #openers = new Map<string, TransferOpener>()
@@ -47,7 +47,7 @@ export class PeerTransport implements Transport {
     if (!this.#isClosed) this.#peerOf(node).send([])
   }
 
-  /** Skips any reconnection backoff, because the node has contacted this one and is therefore alive. */
+  /** Skips any reconnection backoff. Called when the peer has contacted this node and is therefore alive. */
   wake(node: string): void {
     this.#peers.get(node)?.wake()
   }

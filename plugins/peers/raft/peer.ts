@@ -11,7 +11,7 @@ export interface PeerOptions extends Omit<LaneOptions, 'lane' | 'queuesWhileDown
   readonly onChange: () => void
 }
 
-/** Share of `queueBytesMax` for acks and votes. They are small, so if they fill it, the peer has stopped reading. */
+/** Share of `queueBytesMax` for acks and votes. These messages are small, so a full queue means that the peer has stopped reading. */
 const CONTROL_SHARE = 1 / 8
 
 /** The Raft connections to one peer: one for heartbeats, votes and acks, and one for appends, which avoids head-of-line blocking. */
@@ -94,7 +94,7 @@ export class Peer {
 
   #onOpen({ incarnation }: Welcome): void {
     const { target, log } = this.options
-    // The peer has restarted without this node noticing that its old process exited.
+    // A new incarnation means that the peer has restarted, although this node never noticed the old process exit.
     if (this.#incarnation !== 0 && this.#incarnation !== incarnation && !this.#isEndReported)
       this.#notify(receiver => receiver.ended(target))
     this.#incarnation = incarnation

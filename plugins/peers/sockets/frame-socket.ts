@@ -25,7 +25,7 @@ export interface FrameSocketEvents {
   onEnd(error: SocketError | undefined): void
 }
 
-/** High-water mark of the socket's write buffer: large enough to saturate a fast link, small enough to detect a slow one. */
+/** High-water mark of the socket's write buffer: large enough to saturate a fast link, but small enough to detect a slow link. */
 const UNSENT_BYTES_MAX = 1024 * 1024
 /** Up to this size, copying a frame behind its length prefix is cheaper than writing two buffers. */
 const COPY_BYTES_MAX = 16 * 1024
@@ -105,8 +105,8 @@ export class FrameSocket {
   }
 
   /**
-   * Stops reading. A paused connection cannot see pings, so it sends unsolicited pongs. The first is sent immediately, because there may be
-   * many short pauses.
+   * Stops reading. A paused connection cannot see the peer's pings, so it sends unsolicited pongs to show that it is alive. The first pong
+   * is sent immediately, because a series of short pauses would otherwise send none.
    */
   pause(): void {
     this.socket.pause()
@@ -145,7 +145,7 @@ export class FrameSocket {
     this.socket.destroy()
   }
 
-  /** Returns whether writing may continue. Once false, it stays false until `onDrain`, because the writer is waiting for that event. */
+  /** Returns whether writing may continue. A false result stays false until `onDrain`, because the writer is waiting for that event. */
   #checkWritable(): boolean {
     if (this.socket.writableLength >= UNSENT_BYTES_MAX) this.#isBackpressured = true
     return !this.#isBackpressured

@@ -29,7 +29,7 @@ export class OutboundHandshake {
     return encodeProofs(this.tokens.map(token => computeProof(token, 'caller', transcript)))
   }
 
-  /** Verifies the peer's welcome. Throws if this node has a token and the peer has not proved that it has the same one. */
+  /** Verifies the peer's welcome. Throws if this node has an internal token and the peer has not proved that it knows that token. */
   check(body: ByteReader): void {
     if (this.tokens.length === 0) return
     const { node, proof } = decodeWelcome(body)

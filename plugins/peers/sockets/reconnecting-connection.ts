@@ -14,7 +14,7 @@ import {
   type TargetAddress
 } from './peer-connection.js'
 
-/** What the Raft transport and the calls need to stay connected to any number of peers. */
+/** Connection options shared by the Raft transport and by peer calls. They apply to all peers. */
 export interface OutboundOptions extends ConnectionOptions {
   readonly identity: LocalIdentity
   /** Resolves a node's address. Called for every connection attempt. */
@@ -50,7 +50,7 @@ export interface ReconnectEvents {
 export type ConnectionState = 'idle' | 'connecting' | 'open' | 'waiting' | 'closed'
 
 const RETRY_MS_MIN = 20
-/** A connection that is lost sooner than this counts as flapping, which increases the backoff. */
+/** A connection that is lost within this time of opening is considered to be flapping, which increases the backoff. */
 const STABLE_MS = 10_000
 const CLOSE_GRACE_MS = 200
 

@@ -84,8 +84,8 @@ export class ClassicLevelEngine implements Engine {
   }
 
   /**
-   * LevelDB fsyncs only its current log file, but the previous one may hold batches that were never fsynced. A synchronous write therefore
-   * flushes the memtable first. If the flush fails, LevelDB rejects the write.
+   * LevelDB fsyncs only its current log file, but the previous log file may hold batches that were never fsynced. A write with `sync`
+   * therefore flushes the memtable first. If the flush fails, LevelDB rejects the write.
    */
   async #write(batch: Batch, sync: boolean): Promise<void> {
     if (sync && this.#hasUnsynced) await this.#database.compactRange(NO_KEY, NO_KEY)

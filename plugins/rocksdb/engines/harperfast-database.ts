@@ -1,7 +1,7 @@
 import { KEY_BYTES_MAX } from '../../../src/storage/index.js'
 import { BLOCK_CACHE_BYTES, WRITE_BUFFER_BYTES } from '../engine.js'
 
-/** The subset of `@harperfast/rocksdb-js` that the store uses. The package's own types are unavailable on Node 20, where npm skips it. */
+/** The subset of `@harperfast/rocksdb-js` that the store uses. Declared here because npm does not install that package on Node 20. */
 export interface HarperfastLibrary {
   readonly RocksDatabase: {
     config(options: object): void
@@ -47,7 +47,7 @@ export function openDatabase({ RocksDatabase }: HarperfastLibrary, location: str
   const database = RocksDatabase.open(location, {
     keyEncoding: 'binary',
     encoding: 'binary',
-    // An optimistic transaction fails if a memtable is flushed while it is being built, unless old memtables are retained in memory.
+    // Optimistic transactions fail if a memtable is flushed while they are being built, unless old memtables are retained in memory.
     pessimistic: true,
     maxWriteBufferSizeToMaintain: 1,
     writeBufferSize: WRITE_BUFFER_BYTES,

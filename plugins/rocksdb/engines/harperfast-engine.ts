@@ -20,7 +20,7 @@ const SLICE_BYTES_MAX = 1024 * 1024
 const openLocations = new Set<string>()
 const halfClosedLocations = new Set<string>()
 
-/** After the disk has been full, RocksDB polls for free space every 5 s, and refuses to flush until it finds some. */
+/** After the disk has been full, RocksDB polls for free space every 5 s. Until it finds space, it cannot flush, so closing fails. */
 const CLOSE_ATTEMPTS_MAX = 100
 const CLOSE_RETRY_MS = 100
 
@@ -39,7 +39,7 @@ export class HarperfastEngine implements Engine {
     this.#location = realpathSync(location)
   }
 
-  /** Always creates a missing database. `readMarker` has already rejected a store whose files have disappeared. */
+  /** Creates the database if it is missing. That is safe because `readMarker` has already rejected a store that lost its files. */
   async open(): Promise<void> {
     if (halfClosedLocations.has(this.#location)) await this.#finishClose()
     if (openLocations.has(this.#location))
@@ -48,7 +48,7 @@ export class HarperfastEngine implements Engine {
     openLocations.add(this.#location)
   }
 
-  /** Closing flushes the memtable, which fails on a full disk. The library then keeps the database open, and `open` completes the close. */
+  /** Closing flushes the memtable, which fails on a full disk. The database then stays open until the next `open` finishes closing it. */
   async close(): Promise<void> {
     openLocations.delete(this.#location)
     halfClosedLocations.add(this.#location)
@@ -64,7 +64,7 @@ export class HarperfastEngine implements Engine {
     return values
   }
 
-  /** The transaction starts only in `write`, which is serialized, because two open transactions that share a key would conflict. */
+  /** The transaction starts only in `write`, and writes are serialized. Two open transactions with a common key would conflict. */
   batch(): EngineBatch {
     const changes: Change[] = []
     return {
@@ -115,7 +115,7 @@ export class HarperfastEngine implements Engine {
     return this.#database.compact({ start: lowerBound(gte), end: lt })
   }
 
-  /** `shutdown` is the only way to retry a close. It closes every database in the process, but a node has only this one. */
+  /** `shutdown` is the only way to retry a close. It closes every database in the process, but a node has only one database. */
   async #finishClose(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -131,7 +131,7 @@ export class HarperfastEngine implements Engine {
 
   /**
    * Empties `changes` while building the transaction, so that a large batch is not held in memory twice. A failed transaction cannot be
-   * aborted. It is released with the database, which the store closes before it writes again.
+   * aborted. It is released when the store closes the database, which the store does before its next write.
    */
   async #commit(changes: Change[]): Promise<void> {
     const transaction = new this.library.Transaction(this.#database.store, { disableSnapshot: true })

@@ -48,7 +48,7 @@ export class LeveldownEngine implements Engine {
     return toPromise(done => this.database.close(done))
   }
 
-  /** Avoids the binding's `get`, where only the error message distinguishes a missing key from a failure. */
+  /** Does not use the binding's `get`, because `get` distinguishes a missing key from a failure only by the error message. */
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     return toPromise(done => this.database.getMany(keys, done))
   }

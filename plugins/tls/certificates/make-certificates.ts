@@ -69,9 +69,7 @@ function filesOf(directory: string, name: string): Files {
   return { certificateFile: `${base}.pem`, keyFile: `${base}.key` }
 }
 
-/**
- * Returns undefined if there is no CA yet. Throws if it is incomplete or expired, because replacing it would break everyone who trusts it.
- */
+/** Reads the CA, or returns undefined if there is none. Throws if it is incomplete or expired: a new CA would break all existing trust. */
 function readAuthority({ certificateFile, keyFile }: Files): IssuedCertificate | undefined {
   if (!existsSync(certificateFile) && !existsSync(keyFile)) return undefined
   try {

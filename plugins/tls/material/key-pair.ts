@@ -51,7 +51,7 @@ function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile
   )
 }
 
-/** If only the internal port's chain is configured, the shared key is used. The operator may have forgotten to set the internal key. */
+/** Returns a hint if the internal port has its own chain but uses the shared key, which suggests that its own key was forgotten. */
 function internalKeyHint(chainFile: ConfiguredFile, keyFile: ConfiguredFile): string {
   const isForgotten = chainFile.property.includes('internal') && !keyFile.property.includes('internal')
   return isForgotten

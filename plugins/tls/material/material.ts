@@ -14,7 +14,7 @@ export interface TlsMaterial {
   readonly files: FileContents
   /** The options for TLS servers. */
   readonly context: SecureContextOptions
-  /** The same options as a context for outgoing connections. */
+  /** A secure context created from the same options, for outgoing connections. */
   readonly secure: SecureContext
   readonly certificate: X509Certificate
   /** The trusted CA that expires last. Undefined if the public CAs are trusted. */
@@ -25,7 +25,7 @@ export interface TlsMaterial {
 
 export type FileContents = ReadonlyMap<ConfiguredFile, Buffer>
 
-/** Reads a port's files sequentially, so that the error always names the first unusable one. */
+/** Reads a port's files sequentially, so that an error always names the first unusable file. */
 export async function readFiles({ pair, trust }: PortConfig): Promise<FileContents> {
   const own = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store]
   const contents = new Map<ConfiguredFile, Buffer>()
@@ -50,7 +50,7 @@ export async function parseMaterial(
     key: opened.key.export({ type: 'pkcs8', format: 'pem' }),
     cert: opened.chain.map(certificate => certificate.toString()).join(''),
     ...policy,
-    // As in Java and curl, it is enough to trust the issuing CA without its root.
+    // As in Java and curl, trusting the issuing CA is enough. Its root CA need not be in the trust file.
     allowPartialTrustChain: true,
     ...(authorities && { ca: authorities.map(certificate => certificate.toString()) })
   }

@@ -33,7 +33,7 @@ export function pemKey(file: ConfiguredFile, content: Buffer): KeyObject {
   try {
     return createPrivateKey(content)
   } catch (error) {
-    // Inspect the file rather than the error, which varies with the Node.js version and the cipher.
+    // Detect encryption from the file content, because the error varies with the Node.js version and the cipher.
     if (/ENCRYPTED/.test(content.toString('latin1')))
       throw new UnusableFileError(
         file,

@@ -3,7 +3,7 @@ import { DelayedTask } from './delayed-task.js'
 
 export interface BackgroundTaskOptions {
   readonly clock: Pick<Clock, 'after'>
-  /** Starts the next step, or returns undefined if there is nothing to do. It reports a failure by rejecting, and must not throw. */
+  /** Starts the next step, or returns undefined if there is nothing to do. On failure it must reject rather than throw. */
   readonly step: () => Promise<void> | undefined
   /** Called with the error of a failed step, unless the task has been stopped. It must not throw. */
   readonly onError: (error: unknown) => void
@@ -28,7 +28,7 @@ export class BackgroundTask {
     return this.#running !== undefined
   }
 
-  /** Signals that there may be work. An idle task starts a step synchronously; a busy one checks for work after each step anyway. */
+  /** Signals that there may be work. An idle task starts a step synchronously. A busy task checks for work after its current step. */
   wake(): void {
     if (this.isRunning || this.#retry.isScheduled || this.#retry.isStopped) return
     this.#running = this.options
@@ -40,7 +40,7 @@ export class BackgroundTask {
       })
   }
 
-  /** Starts no further steps, and resolves when the current one has settled. It does not interrupt that step. */
+  /** Prevents further steps, and resolves when the current step has finished. That step is not interrupted. */
   async stop(): Promise<void> {
     this.#retry.stop()
     await this.#running

@@ -28,10 +28,10 @@ export function batched<T>(
 
 /**
  * Protects an expensive operation that any client may request, such as running all health checks. Returns a function whose callers share
- * the next run of `work`, so the cost does not grow with their number. No result is stale: a run starts after all its callers have called.
+ * the next run of `work`, so more callers cost no more. No result is stale, because a run starts after all the calls that share it.
  *
- * Each run is followed by a cooldown of nine times its duration, at most 250 ms. By default only the synchronous part of `work` counts,
- * and runs may overlap. With `isSerial`, a run lasts until its promise has settled, and the next one waits for that.
+ * Each run is followed by a cooldown of nine times its duration, at most 250 ms. By default only the synchronous part of `work` is timed,
+ * and runs may overlap. With `isSerial`, a run lasts until its promise has settled, and runs never overlap.
  */
 export function coalesced<T>(
   clock: Clock,
@@ -50,7 +50,7 @@ export function coalesced<T>(
   const run = async () => {
     if (running !== undefined) await running
     const cooldownMs = readyAtMs - clock.monotonicMs()
-    // Not `sleep`: a timer of the clock would let the process exit while callers are waiting.
+    // Do not use `sleep`: the timers of a `Clock` would let the process exit while callers are waiting.
     await new Promise<void>(resolve =>
       cooldownMs >= 1 ? setTimeout(resolve, cooldownMs) : setImmediate(resolve)
     )

@@ -8,7 +8,7 @@ export class DelayedTask {
   #timer: Timer | undefined
   #isStopped = false
 
-  /** `task` handles its own errors. If it starts asynchronous work, that work is neither awaited nor kept from overlapping. */
+  /** `task` must handle its own errors. Any asynchronous work that it starts is not awaited, and may overlap with the next run. */
   constructor(
     private readonly clock: Pick<Clock, 'after'>,
     private readonly task: () => void

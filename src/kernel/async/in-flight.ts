@@ -1,4 +1,4 @@
-/** Tracks operations that are in progress, so that their owner can wait for them before it closes what they use. */
+/** Tracks operations in progress, so that their owner can wait for them to finish before it closes the resources that they use. */
 export class InFlight {
   readonly #operations = new Set<Promise<unknown>>()
 

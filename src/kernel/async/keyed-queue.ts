@@ -2,12 +2,12 @@ import { Semaphore } from './semaphore.js'
 
 interface KeyState {
   readonly running: Promise<void>
-  /** Starts when `running` has finished. All callers that arrive in the meantime share it. */
+  /** The queued run, which starts when `running` has finished. All callers that arrive in the meantime share it. */
   next?: Promise<void>
 }
 
 /**
- * A deduplicating work queue, as used by reconcilers. It runs `task` one at a time for each key, and for at most `concurrency` keys at
+ * A deduplicating work queue, as used by reconcilers. Runs of `task` for the same key never overlap, and at most `concurrency` keys run at
  * once. Each key has at most one run in progress and one queued, so the number of keys bounds the queue.
  */
 export class KeyedQueue {
@@ -22,7 +22,7 @@ export class KeyedQueue {
     this.#semaphore = new Semaphore(concurrency)
   }
 
-  /** Requests a run for `key`. Resolves when a run that started after this call has finished. */
+  /** Requests a run for `key`. Resolves when the first run that starts after this call has finished. */
   run(key: string): Promise<void> {
     const state = this.#keys.get(key)
     if (state === undefined) return this.#start(key)

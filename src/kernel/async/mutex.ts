@@ -1,6 +1,6 @@
 /**
- * Runs asynchronous tasks one at a time, in the order of the calls. It is not reentrant: a task that awaits another task of the same mutex
- * deadlocks. The queue has no limit of its own; an owner whose callers are not bounded checks `pending` first.
+ * Runs asynchronous tasks one at a time, in call order. It is not reentrant: a task that awaits another task of the same mutex deadlocks.
+ * The queue is unbounded, so if nothing else limits the number of callers, check `pending` before calling `run`.
  */
 export class Mutex {
   #tail: Promise<void> = Promise.resolve()
@@ -15,7 +15,7 @@ export class Mutex {
   }
 
   /**
-   * Runs `task` after all earlier tasks have settled, and settles as it does. The task never starts synchronously.
+   * Runs `task` after all earlier tasks have settled, and returns its result. The task never starts synchronously.
    *
    * A failure does not affect later tasks. It is reported only through the returned promise, and never as an unhandled rejection, so the
    * caller must await or handle that promise.

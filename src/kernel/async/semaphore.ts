@@ -1,6 +1,6 @@
 /**
- * A counting semaphore: limits how many tasks run at once. Waiting tasks get their permits in the order of the calls. The queue has no
- * limit of its own, so each owner says what bounds the number of its callers.
+ * A counting semaphore, which limits how many tasks run at once. Waiting tasks get their permits in FIFO order. The queue is unbounded, so
+ * code that uses a semaphore must document what limits the number of callers.
  */
 export class Semaphore {
   #available: number
@@ -21,7 +21,7 @@ export class Semaphore {
     return this.#waiting.length
   }
 
-  /** Runs `task` with a permit, and settles as it does. If a permit is available, the task starts synchronously. */
+  /** Runs `task` while holding a permit, and returns its result. If a permit is available, the task starts synchronously. */
   async run<T>(task: () => Promise<T>): Promise<T> {
     if (this.#available > 0) this.#available--
     else await this.acquire()
@@ -32,14 +32,14 @@ export class Semaphore {
     }
   }
 
-  /** Resolves when the caller holds a permit, which it must `release` exactly once. Prefer `run` where the work is one function. */
+  /** Resolves when the caller holds a permit. Call `release` exactly once afterwards. Prefer `run` if the work fits in one function. */
   acquire(): Promise<void> {
     if (this.#available === 0) return new Promise(resolve => this.#waiting.push(resolve))
     this.#available--
     return Promise.resolve()
   }
 
-  /** Returns a permit. It passes directly to the first waiting caller, so that a later one cannot overtake it. */
+  /** Releases a permit. It passes directly to the first waiting caller, so that a new caller cannot jump the queue. */
   release(): void {
     const next = this.#waiting.shift()
     if (next === undefined) this.#available++

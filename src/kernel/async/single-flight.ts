@@ -1,7 +1,7 @@
 /**
- * Lets concurrent callers share one run of an operation. Nothing is cached: the first call after a run has settled starts a new one.
+ * Lets concurrent callers share one run of an operation. Nothing is cached: the first call after a run has settled starts a new run.
  *
- * A caller may join a run that started before its call, and so get a stale result. `coalesced` and `batched` rule that out.
+ * A caller may join a run that is already in progress, and so get a stale result. If that is unacceptable, use `coalesced` or `batched`.
  */
 export class SingleFlight<T = void> {
   #current: Promise<T> | undefined
@@ -11,7 +11,7 @@ export class SingleFlight<T = void> {
     return this.#current
   }
 
-  /** Returns the run in progress, or else calls `operation` synchronously. All callers of a run get the same result or error. */
+  /** Joins the run in progress, or starts a run by calling `operation` synchronously. All callers share its result or error. */
   run(operation: () => Promise<T>): Promise<T> {
     this.#current ??= operation().finally(() => {
       this.#current = undefined

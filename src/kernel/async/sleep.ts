@@ -3,8 +3,8 @@ import type { Clock } from '../clock.js'
 /**
  * Resolves after `delayMs`. Like every timer of a `Clock`, it does not keep the process alive.
  *
- * Rejects with `signal.reason` as soon as `signal` is aborted, or if it already is. The abort listener is removed when the sleep ends, so
- * the signal may be long-lived.
+ * Rejects with `signal.reason` if `signal` is aborted before or during the sleep. The abort listener is removed when the sleep ends, so the
+ * signal may be long-lived.
  */
 export function sleep(clock: Pick<Clock, 'after'>, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {

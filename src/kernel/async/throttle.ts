@@ -4,24 +4,24 @@ import { sleep } from './sleep.js'
 export interface ThrottleOptions {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
   /**
-   * The policy: the pause that an amount of work costs, as a finite number of milliseconds. For a rate limit the amount is in bytes. For a
-   * duty cycle it is the time worked, in milliseconds: `workedMs => 4 * workedMs` leaves the work a fifth of the time.
+   * Converts an amount of work to the pause that it requires, as a finite number of milliseconds. For a rate limit, the amount is in bytes.
+   * For a duty cycle, it is the time worked in milliseconds: `workedMs => 4 * workedMs` gives a duty cycle of 20%.
    */
   readonly costMs: (amount: number) => number
-  /** Caps the cost of one pause; the excess is forgiven. Default: no cap. */
+  /** Maximum length of one pause. Any excess is discarded rather than carried over. Default: no limit. */
   readonly pauseMsMax?: number
   /**
-   * How much time spent outside pauses is credited against later costs, like the capacity of a token bucket. Default: 0, so pauses come on
-   * top of the time that the work takes, and a busy disk or CPU slows the work further.
+   * Maximum amount of unpaused time that is credited against later pauses, like the capacity of a token bucket. With the default of 0,
+   * pauses are added to the time that the work takes, so a busy disk or CPU slows the work further.
    */
   readonly burstMs?: number
-  /** Aborting it makes the current wait and all later ones reject with its reason. */
+  /** When this signal is aborted, the current wait and all later waits reject with its reason. */
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * Slows background work down by pausing it between steps (ADR 31). Costs accumulate until they reach a whole millisecond, because timers
- * are no finer. Concurrent callers share the budget: each pause starts where the previous one ends.
+ * Slows down background work by pausing it between steps (ADR 31). Short pauses accumulate until they reach one millisecond, the resolution
+ * of timers. Concurrent callers share the budget: each pause starts when the previous pause ends.
  */
 export class Throttle {
   #owedMs = 0
@@ -38,12 +38,12 @@ export class Throttle {
     return this.options.clock.monotonicMs() - this.#stepStartedMs
   }
 
-  /** Records an amount of work without pausing. The next `wait` or `reserve` pays for it. */
+  /** Records an amount of work without pausing. Its pause is added to the next `wait` or `reserve`. */
   charge(amount: number): void {
     this.#owedMs += this.options.costMs(amount)
   }
 
-  /** Returns how many milliseconds the caller must pause now, often 0, and counts that pause as taken. For callers with their own timer. */
+  /** Reserves the accumulated pause and returns how many milliseconds the caller must wait, often 0. For callers with their own timer. */
   reserve(): number {
     const { clock, pauseMsMax = Number.POSITIVE_INFINITY, burstMs = 0 } = this.options
     const dueMs = Math.floor(this.#owedMs)
@@ -55,7 +55,7 @@ export class Throttle {
     return Math.max(0, pauseMs)
   }
 
-  /** Charges `amount`, if given, and pauses for what is owed. If nothing is owed, it does not yield to the event loop. */
+  /** Charges `amount`, if given, and waits out the accumulated pause. If no pause is due, it does not yield to the event loop. */
   async wait(amount?: number): Promise<void> {
     const { clock, signal } = this.options
     if (amount !== undefined) this.charge(amount)

@@ -11,9 +11,9 @@ export interface TimeoutOptions {
 }
 
 /**
- * Calls `work` and settles as it does, or resolves with `TIMED_OUT` after `timeoutMs`.
+ * Calls `work` and returns its result, or resolves with `TIMED_OUT` after `timeoutMs`.
  *
- * A timeout does not stop the work: that is up to the caller. A result or an error that arrives afterwards is discarded.
+ * A timeout does not cancel the work; the caller must do that. A result or an error that arrives after the timeout is discarded.
  */
 export async function withTimeout<T>(
   { clock, timeoutMs, cancel }: TimeoutOptions,

@@ -25,14 +25,14 @@ export interface Configuration extends ConfigurationReport {
   readonly warnings: readonly string[]
   /** Properties that are set but have no effect in Myelin. Logged at INFO. */
   readonly notes: readonly string[]
-  /** Keys in the same files that belong to other programs. Logged at DEBUG. */
+  /** Keys that appear in the configuration files but belong to other programs. Logged at DEBUG. */
   readonly otherKeys: readonly string[]
 }
 
 /** A configuration together with any errors found while reading it. */
 export interface ConfigurationResult extends Configuration {
   readonly problems: readonly string[]
-  /** Security settings that would be ignored. They prevent startup, unless a plugin turns out to declare them. */
+  /** Errors for security settings that would be ignored. They prevent startup, unless a plugin declares the setting. */
   readonly refusals: readonly string[]
   /** The subset of `warnings` that `myelin config check` reports as errors. */
   readonly exposures: readonly string[]

@@ -25,7 +25,7 @@ export function* findMalformedValues(
   }
 }
 
-/** Returns the first property that is assigned within the text. The start of its name is not delimited, so every offset is tried. */
+/** Returns the first property name that appears in the text as `name=`. No delimiter precedes the name, so every offset is tried. */
 function propertyIn(text: string, index: PropertyIndex): string | undefined {
   for (const before of text.split('=', ASSIGNMENTS_MAX + 1).slice(0, -1)) {
     const [word = ''] = /[\w.[\]-]*$/.exec(before.trimEnd().slice(-KEY_CHARACTERS_MAX)) ?? []

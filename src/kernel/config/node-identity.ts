@@ -52,7 +52,7 @@ function internalHost(settings: Settings, external: Host, warnings: string[]): H
   const domain = internalDomain(settings)
   const hostname = configured(settings, 'internal-hostname')
   if (hostname === undefined) return { hostname: external.hostname, domain: domain ?? external.domain }
-  // The operating system's domain applies only to its own host name, never to a configured one.
+  // The operating system's domain is appended only to the operating system's host name, never to a configured host name.
   const isOfSystem =
     configured(settings, 'hostname') === undefined && configured(settings, 'domain') === undefined
   const otherDomain = isOfSystem ? '' : external.domain

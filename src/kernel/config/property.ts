@@ -6,9 +6,9 @@ export type ValueType = PropertyType | 'switch' | 'choice' | 'durationList'
 
 export type DurationUnit = 'ms' | 's' | 'h'
 
-/** The definition of one property. The table of these drives validation, docs/reference/configuration.md and the tests. */
+/** The definition of one property. Validation, docs/reference/configuration.md and the tests are all derived from these definitions. */
 export interface Property<Name extends string = string> {
-  /** The canonical kebab-case name. In a map property, `<...>` stands for one variable element, or for several at the end of the name. */
+  /** The canonical kebab-case name. In a map property, `<...>` matches one element, or several if it ends the name. */
   readonly name: Name
   readonly group: string
   readonly type: ValueType

@@ -164,7 +164,7 @@ function enter(chain: readonly string[], name: string): readonly string[] {
   return [...chain, name]
 }
 
-/** `name=` without a value leaves the property unset, except for lists and non-secret strings, which it sets to empty. */
+/** An empty value (`name=`) sets a list or a non-secret string to empty. For every other type, it leaves the property unset. */
 function countsAsSet({ match }: MatchedEntry, value: string | readonly string[]): boolean {
   const { type, sensitive = false } = match.property
   return value !== '' || type === 'list' || (type === 'string' && !sensitive)

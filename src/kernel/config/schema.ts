@@ -9,7 +9,7 @@ export interface ValidationResult {
   readonly problems: readonly string[]
 }
 
-/** Parses and validates the values with convict. Its keys use `/` instead of `.`, because convict treats dots as nesting. */
+/** Parses and validates the values with convict. The schema keys use `/` instead of `.`, because convict treats dots as nesting. */
 export function validate(properties: readonly Property[], set: Iterable<ResolvedProperty>): ValidationResult {
   const entries = [...set]
   const schema: Record<string, convict.SchemaObj<PropertyValue | null>> = {}
@@ -70,7 +70,7 @@ function textOrItems({ type }: Property, value: string | readonly string[]): str
   return typeof value === 'string' || type === 'list' ? value : value.join(',')
 }
 
-/** Describes the values that convict rejected. Unlike convict's own messages, these include the source and hide secrets. */
+/** Describes the values that convict rejected. Unlike convict's own messages, the descriptions name the source and hide secrets. */
 function explain(entries: readonly ResolvedProperty[], error: unknown): string[] {
   const problems: string[] = []
   for (const entry of entries) {

@@ -44,7 +44,7 @@ function pluginRegistry(plugin: Plugin, { container, providers }: RegistrationOp
     const service = serviceName(token)
     if (!plugin[list]?.includes(token))
       throw new KernelError('KERNEL_SERVICE_UNPROMISED', { plugin: plugin.name, service, list })
-    // Checked now, or the error would be attributed to the first plugin that uses the service.
+    // Validate the factory now. Otherwise the error would be attributed to the first plugin that uses the service.
     if (typeof factory !== 'function')
       throw new TypeError(`expected a factory function for ${service}, such as () => ({ ... })`)
   }

@@ -18,7 +18,7 @@ let isExposed = false
 
 /**
  * Installs a resolve hook so that plugins can import `myelin/plugin` from locations where Node cannot find this package, such as a
- * directory mounted into a container. A copy that Node can find takes precedence.
+ * directory mounted into a container. If Node does find an installed copy of the package, that copy takes precedence.
  */
 export function exposeMyelinPackage({ directory }: Product): void {
   if (isExposed) return

@@ -25,7 +25,7 @@ export function checkPeers(located: LocatedPlugin, product: Product): void {
   if (!canResolveMyelin(located.file)) exposeMyelinPackage(product)
 }
 
-/** Throws unless `version` is in `range`. A prerelease counts as its release: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */
+/** Throws unless `version` is in `range`. A prerelease suffix is ignored: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */
 export function checkVersion(plugin: string, range: string, version: string): void {
   if (satisfies(version.replace(/[-+].*/, ''), range)) return
   throw new KernelError('KERNEL_PLUGIN_VERSION', { plugin, range, version })

@@ -2,7 +2,7 @@ export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'
 
 export type Level = (typeof LEVELS)[number]
 
-/** Returns the index of a level in `LEVELS`. A record is written if its rank is at least that of its logger. */
+/** Returns the index of a level in `LEVELS`. A record is written if the rank of its level is at least the rank of the logger's level. */
 export function levelRank(level: Level): number {
   return LEVELS.indexOf(level)
 }
@@ -25,7 +25,7 @@ interface Entry {
 export const ROOT_NAME = 'ROOT'
 const ROOT_KEY = keyOf(ROOT_NAME)
 
-/** The defaults of Axon Server: WARN at the root, with exceptions. Only the exceptions that apply to Myelin are listed. */
+/** Axon Server's default levels: WARN at the root, plus overrides for some loggers. Only overrides that apply to Myelin are listed. */
 const DEFAULTS: readonly Entry[] = [
   { name: ROOT_NAME, level: 'WARN' },
   { name: 'io.axoniq.axonserver', level: 'INFO' },
@@ -87,7 +87,7 @@ export class LevelTable {
     return this.#configured.get(key)?.level ?? this.#defaultAt(key)
   }
 
-  /** Returns a logger's default level, unless an ancestor has a configured level or the root is configured to be more verbose. */
+  /** Returns a logger's default level, or undefined if an ancestor has a configured level or the root's level is more verbose. */
   #defaultAt(key: string): Level | undefined {
     const entry = DEFAULTS.find(({ name }) => keyOf(name) === key)
     if (entry === undefined || key === ROOT_KEY) return entry?.level

@@ -15,7 +15,7 @@ const RETRY_MS = 10_000
 
 /**
  * A log file with size-based rotation. Drops records while the disk is full or read-only. Writes are synchronous, so the last lines survive
- * `process.exit`; a stream such as `rotating-file-stream` would lose them, and closes permanently on ENOSPC.
+ * `process.exit`. The `rotating-file-stream` package would lose those lines, and closes permanently on ENOSPC.
  */
 export class RotatingFile {
   droppedRecords = 0

@@ -44,7 +44,7 @@ export interface CallChannelOptions extends Partial<CallLimits> {
   readonly clock?: Clock
 }
 
-/** A call as its channel sees it. */
+/** The interface through which a channel drives one call. */
 export interface ChannelCall {
   readonly sender: MessageSender
   readonly receiver: MessageReceiver
@@ -61,7 +61,7 @@ const MESSAGE_HEAD_BYTES = 16
 /** Messages up to this size, such as acknowledgments, may use the reserve in `hasCapacityFor`. */
 const SHORT_BYTES_MAX = 1024
 
-/** Multiplexes the calls of one direction over one peer connection. Frames from the same tick are sent in a single write. */
+/** Multiplexes either inbound or outbound calls over one peer connection. Frames from the same tick are sent in a single write. */
 export abstract class CallChannel<Call extends ChannelCall> {
   readonly limits: CallLimits
   readonly clock: Clock
@@ -124,7 +124,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
       return
     }
     const call = this.calls.get(id)
-    // The call has already ended locally, and the peer sent this frame before it learned that.
+    // The call has already ended on this node, but the peer did not know that yet when it sent this frame.
     if (call === undefined) return
     if (kind === FrameKind.callMessage) {
       const flags = body.u8()

@@ -36,7 +36,7 @@ export function readFailure(body: ByteReader): CallFailure {
   const status = body.integer(0, 16, 'gRPC status')
   const text = body.text(TEXT_CHARACTERS_MAX * 3, 'a message')
   const exact = body.remaining > 0 && { description: body.text(TEXT_CHARACTERS_MAX * 3, 'a description') }
-  // A newer version may send codes that this one does not know.
+  // A newer release may send error codes that this release does not know.
   const known: ErrorCode = isErrorCode(code) ? code : 'AXONIQ-0001'
   return {
     error: new ServerError(known, text, { ...(status !== 0 && { status: status as GrpcStatus }), ...exact }),

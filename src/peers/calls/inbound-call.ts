@@ -89,7 +89,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
   onSendOverflow(): void {
     // Discard this call's queued messages, which would block the responses of other calls.
     this.sender.close()
-    // AXONIQ-1900 implies that nothing was executed, but a single-response call may have been executed and only lost its response.
+    // AXONIQ-1900 implies that nothing was executed, so it is wrong for a single-response call, which may have lost only its response.
     const code = this.hasSingleResponse ? 'AXONIQ-1500' : 'AXONIQ-1900'
     const { waitingBytesMax } = this.channel.limits
     this.#abortAsync(
@@ -124,7 +124,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
     this.#release()
   }
 
-  /** Like `abort`, but notifies the service asynchronously, because it may be inside `write`. */
+  /** Like `abort`, but notifies the service asynchronously, because the service may currently be calling `write`. */
   #abortAsync(error: ServerError): void {
     if (this.isEnded) return
     this.fail(error)

@@ -32,7 +32,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     this.schedule()
   }
 
-  /** Encodes the frame that a stopping node sends last, with the ID of the last call it received. Do not call `onFrame` afterwards. */
+  /** Encodes a stopping node's last frame, which holds the ID of the last call received. Do not call `onFrame` afterwards. */
   goodbye(): Buffer {
     const writer = beginFrame(FrameKind.goodbye, ID_BYTES_MAX)
     writer.varint(this.#lastId)
@@ -51,7 +51,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     const caller = body.text(CALLER_BYTES_MAX, 'a caller') || undefined
     if (this.calls.has(id)) body.fail(`call ${id} is already open`)
     const { waitingBytesMax, messageBytesMax } = this.limits
-    // Queued responses alone never exceed this sum. Rejections can, because nothing else bounds them.
+    // Responses alone stay below this limit. Only unread rejections can exceed it, because nothing else bounds them.
     if (this.waitingBytes > 2 * waitingBytesMax + messageBytesMax)
       body.fail('the caller is not reading its responses')
     this.#lastId = Math.max(this.#lastId, id)
@@ -68,7 +68,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     call.open()
   }
 
-  /** Looks up the method. Returns undefined if the call was rejected, after notifying the caller that it was not processed. */
+  /** Looks up the method. If the call is rejected, notifies the caller that it was not processed and returns undefined. */
   #find(id: number, path: string, context: string): GrpcMethod | undefined {
     try {
       const { callsMax } = this.limits

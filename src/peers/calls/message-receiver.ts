@@ -31,7 +31,7 @@ export class MessageReceiver {
   #heldBytes = 0
   /** Bytes consumed but not yet credited to the sender. */
   #takenBytes = 0
-  /** Bytes that arrived while paused. They count as consumed once they are delivered. */
+  /** Bytes that arrived while the receiver was paused. They are credited to the sender only after they have been delivered. */
   #owedBytes = 0
   #onDrained: (() => void) | undefined
 

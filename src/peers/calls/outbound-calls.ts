@@ -64,7 +64,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     return new ServerError('AXONIQ-1500', `Node ${this.options.node} is not connected: ${reason}`)
   }
 
-  /** Rejects the frame, because a connection that this node opened carries only responses back to it. */
+  /** Rejects the frame. The peer may not open calls on a connection that this node initiated; it may only respond. */
   protected override onOpen(_id: number, { body }: OpenedFrame): void {
     body.fail('the peer opened a call on a connection that it did not initiate')
   }
@@ -89,7 +89,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   readonly #openedAt: number
   #hasEnded = false
   #isClosed = false
-  /** Whether a limit failure is about to be reported to the listener. Cancelling the call suppresses it. */
+  /** Whether the listener is about to be notified that the call exceeded a limit. Cancelling the call suppresses the notification. */
   #isFailurePending = false
 
   constructor(
@@ -148,7 +148,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   }
 
   onBroken(reason: string): void {
-    // The response is complete and only waiting for its paused reader.
+    // The whole response has already arrived, and is only waiting for the paused listener to resume.
     if (this.receiver.isEndPending) return
     const isUnsent = this.channel.writes === this.#openedAt
     this.#fail(this.channel.notConnectedError(reason), isUnsent || this.channel.wasNeverReceived(this.id))

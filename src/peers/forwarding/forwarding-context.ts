@@ -16,7 +16,7 @@ export interface ForwardingOptions {
 
 /** State shared by all forwarded calls. */
 export interface ForwardingContext extends ForwardingOptions {
-  /** Bounds the requests that are retained, in order to retry them, until another node has responded. */
+  /** Limits the memory used by requests that are retained for a possible retry until the serving node responds. */
   readonly retryBuffer: MemoryQuota
   readonly watcher: RouteWatcher
   readonly proxied: ProxiedStreams

@@ -11,8 +11,8 @@ import { ProxiedStreams } from './stream-proxy.js'
 const RETRY_BUFFER_BYTES_MAX = 256 * 1024 * 1024
 
 /**
- * Lets clients call a service on any node by routing each call to the node that serves it, which may be this one. Calls from peers use the
- * unwrapped methods, so a call is forwarded at most once.
+ * Lets clients call a service on any node. Each call is routed to the node that serves it, which may be the local node. Calls from peers
+ * use the unwrapped methods, so a call is forwarded at most once.
  */
 export class Forwarding implements MetricsSource {
   readonly #context: ForwardingContext
@@ -27,7 +27,7 @@ export class Forwarding implements MetricsSource {
     }
   }
 
-  /** Returns the service with each method that declares a route wrapped for forwarding. */
+  /** Returns a copy of the service in which every method that declares a route is wrapped for forwarding. */
   apply({ methods }: GrpcService): GrpcService {
     return { methods: methods.map(method => this.#routed(method)) }
   }

@@ -1,7 +1,7 @@
 import type { FinalResponses, StreamCall } from '../../wire/grpc/index.js'
 import { CallDecorator } from './call-decorator.js'
 
-/** Decorates a stream to run `onEnded` when the service ends or fails it, and to send any final responses before a failure. */
+/** A stream decorator that runs `onEnded` when the service ends or fails the stream. Before a failure, it sends any final responses. */
 export class ObservedStream extends CallDecorator<StreamCall> implements StreamCall {
   constructor(
     call: StreamCall,

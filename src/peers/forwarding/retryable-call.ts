@@ -20,8 +20,8 @@ const SMALL_BYTES = 64 * 1024
 const MESSAGE_OVERHEAD_BYTES = 128
 
 /**
- * A call with a single response. Its messages are retained until the response arrives, so that they can be sent to the next leader if the
- * previous one is known not to have executed them. If the call is served locally, the service receives this object in place of the client's
+ * A call with a single response. Its request messages are retained until the response arrives. If the leader is known not to have executed
+ * the call, they are resent to the next leader. If the call is served locally, the service receives this object in place of the client's
  * call.
  */
 export abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
@@ -163,13 +163,13 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     else this.finish(error)
   }
 
-  /** Handles a failure after which the call is known not to have been executed, so that the next leader can execute it. */
+  /** Handles a failure that guarantees that the call was not executed, which makes it safe to retry on the next leader. */
   #onRejected(node: string, error: unknown): void {
     if (isNoLeader(error) && !this.search.hasMovedFrom(node)) this.finish(error)
     else this.#scheduleRetry(node, error)
   }
 
-  /** Charges the whole call to the retry buffer, unless its messages were charged as they arrived. Returns false if it is full. */
+  /** Charges the call's messages to the retry buffer, unless they were charged on arrival. Returns false if the buffer is full. */
   #ensureRetained(): boolean {
     return this.#retainedBytes > 0 || this.retain(this.messages)
   }
@@ -179,7 +179,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     const isScheduled = this.search.scheduleRetry(rejectedBy, () => {
       if (!this.#isEnded) this.deliver()
     })
-    // The search timed out. If it started with a lost connection, report that no node is available.
+    // The retry deadline has passed. If the last failure was a lost connection, report that no node is available.
     if (!isScheduled)
       this.finish(isConnectionFailure(reason) ? noNodeError(this.context, this.search.route) : reason)
   }

@@ -22,8 +22,8 @@ export function retryableClientStream(
 }
 
 /**
- * A client stream whose half-close commits it, so a peer receives either the whole stream or nothing. If the call is served locally, the
- * service receives each message immediately.
+ * A client stream that is committed by its half-close. It is therefore forwarded to a peer either completely or not at all. If the call is
+ * served locally, the service receives each message immediately.
  */
 class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, StreamListener {
   protected readonly messages: Buffer[] = []
@@ -31,7 +31,7 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
   #isComplete = false
   #service: StreamListener | undefined
   readonly #repeatable: IdempotentRetry | undefined
-  /** The error of the first attempt with an unknown outcome. */
+  /** The error from the first attempt that ended with an unknown outcome. */
   #unknown: unknown
 
   constructor(
@@ -114,7 +114,7 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
       for (const message of this.messages) service.onMessage(message)
       if (!this.isEnded) service.onHalfClose()
     } catch (error) {
-      // Let the service release its resources, as it would after throwing in an unwrapped call.
+      // Let the service release its resources. A call that is not wrapped for retries does the same when the service throws.
       this.#service = undefined
       service.onCancel()
       throw error

@@ -28,7 +28,7 @@ export function routedStream(
   }
 }
 
-/** A call with a stream of responses. Its first message determines which node serves it, possibly this one. */
+/** A call with a stream of responses. Its first message determines which node serves it, which may be the local node. */
 class RoutedStream implements StreamListener {
   #target: StreamListener | undefined
   /** Messages received before a node was chosen. A server stream retains its request so that it can be retried on another node. */
@@ -81,7 +81,7 @@ class RoutedStream implements StreamListener {
 
   #open(node: string): void {
     const isLocal = node === this.search.forwarding.routes.node
-    // Only bidirectional and unbounded streams need watching; the others finish soon on their own.
+    // Watch the route only for bidirectional and unbounded streams. All other streams finish soon on their own.
     const call = this.method.kind === 'bidiStream' || this.method.isEndless ? this.#watched(node) : this.call
     const target = isLocal ? this.method.open(call) : this.#proxy(node, call)
     this.#target = target
@@ -135,9 +135,9 @@ class RoutedStream implements StreamListener {
   }
 
   /**
-   * Returns a view of the call that ends when the stream should move to another node, so that the client reopens it. That happens when the
-   * stream reads from the leader and the leader changes, when the local replica stops following, or when this node shuts down while
-   * proxying the stream.
+   * Returns a view of the call that ends when the stream should move to another node, so that the client reopens it. A stream moves if it
+   * reads from the leader and the leader changes, if the local replica stops following the leader, or if this node shuts down while
+   * proxying it.
    */
   #watched(node: string): StreamCall {
     const { watcher, proxied, routes } = this.search.forwarding

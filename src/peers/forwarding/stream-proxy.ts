@@ -45,7 +45,7 @@ export class StreamProxy implements StreamListener {
   }
 }
 
-/** Tracks the streams that this node proxies to peers. They have no local service that would end them during shutdown. */
+/** Tracks the streams that this node proxies to peers, so that they can be ended on shutdown. No local service would end them. */
 export class ProxiedStreams {
   readonly #ends = new Set<() => void>()
   #isStopping = false

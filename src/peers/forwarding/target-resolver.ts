@@ -4,9 +4,9 @@ import type { ForwardingContext } from './forwarding-context.js'
 /** Delay before retrying a node that rejected the call, unless the route changes sooner. */
 const RETRY_MS = 100
 
-/** Resolves the node that serves a call, and resolves it again after each rejection, for at most `waitForLeaderMs`. */
+/** Finds the node that serves a call, and repeats the lookup after each rejection. Gives up after `waitForLeaderMs`. */
 export class TargetResolver {
-  /** The deadline for retries. Set the first time that a node rejects the call or none is found. */
+  /** The deadline for retries. It is set when a node first rejects the call, or when a lookup first finds no node. */
   #deadlineMs: number | undefined
   /** A node that was resolved but not used yet. It is cached because each lookup advances the round-robin among replicas. */
   #next: string | undefined

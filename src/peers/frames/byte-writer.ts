@@ -13,7 +13,7 @@ export class ByteWriter {
   #sliceStart = 0
   readonly #buffers: Buffer[] | undefined
 
-  /** With `gathers`, large buffers are not copied, and the result must be obtained from `finishBuffers`. */
+  /** If `gathers` is true, large buffers are referenced instead of copied, and the result must be read with `finishBuffers`. */
   constructor(capacity: number, { gathers = false } = {}) {
     this.#bytes = Buffer.allocUnsafe(capacity)
     this.#buffers = gathers ? [] : undefined

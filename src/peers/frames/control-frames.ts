@@ -20,7 +20,7 @@ export interface Hello {
   readonly address: PeerAddress
   /** The caller's cluster, or undefined if it has not joined one yet. */
   readonly cluster?: string | undefined
-  /** Describes the state transfer, on the snapshot lane. */
+  /** Describes the state transfer. Used only on the snapshot lane. */
   readonly header: Buffer
   /** The caller's nonce, present if it has an internal token. See `HandshakeTranscript`. */
   readonly nonce?: string | undefined
@@ -170,12 +170,12 @@ export function encodeStreamChunk(chunk: Buffer): Buffer {
   return writer.finish()
 }
 
-/** Encodes the frame that follows the last chunk of a stream. A connection that closes without it was interrupted. */
+/** Encodes the frame that follows a stream's last chunk. If the connection closes without this frame, the stream was interrupted. */
 export function encodeStreamEnd(): Buffer {
   return beginFrame(FrameKind.end, 0).finish()
 }
 
-/** Encodes a keepalive ping, which the node that opened the connection sends periodically. */
+/** Encodes a keepalive ping. The node that opened the connection sends pings periodically. */
 export function encodePing(): Buffer {
   return beginFrame(FrameKind.ping, 0).finish()
 }

@@ -62,7 +62,7 @@ export class FrameReader {
   }
 }
 
-/** Detects a TLS handshake or alert record by its content type and major version 3 (RFC 8446 §5.1). No valid frame is that long. */
+/** Returns whether a length prefix is really a TLS handshake or alert record header (RFC 8446 §5.1). No valid frame is that long. */
 function isTls(length: number): boolean {
   const start = Math.floor(length / 0x10000)
   return start === 0x1603 || start === 0x1503

@@ -2,8 +2,8 @@ import { ByteReader } from './byte-reader.js'
 import { ByteWriter } from './byte-writer.js'
 
 /**
- * The protocol version. A frame consists of a version, a kind and a body. Versions with the same upper four bits are compatible: a newer
- * version only appends fields, which an older one ignores.
+ * The protocol version. A frame consists of a version, a kind and a body. Versions with the same upper four bits are compatible: newer
+ * versions only append fields, and older versions ignore those fields.
  */
 export const FRAME_VERSION = 0x10
 

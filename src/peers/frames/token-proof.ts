@@ -2,9 +2,9 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Hello } from './control-frames.js'
 
 /**
- * The handshake data that nodes authenticate with an HMAC to prove that they know the internal token without sending it. The data is unique
- * to the connection, which prevents replay. With TLS, channel binding also prevents relaying; without TLS, a man in the middle can relay
- * the handshake and then impersonate either node.
+ * The handshake data over which each node computes an HMAC, to prove that it knows the internal token without sending the token. The data
+ * is unique to the connection, which prevents replay. With TLS, channel binding also prevents relaying. Without TLS, a man in the middle
+ * can relay the handshake and then impersonate either node.
  */
 export interface HandshakeTranscript {
   readonly hello: Hello
@@ -22,7 +22,7 @@ export function newNonce(): string {
   return randomBytes(NONCE_BYTES).toString('hex')
 }
 
-/** Computes one side's proof of `token`: the hex-encoded HMAC-SHA256 of the transcript. The input is part of the wire format. */
+/** Computes one side's proof of `token`: the hex-encoded HMAC-SHA256 of the transcript. The HMAC input is part of the wire format. */
 export function computeProof(
   token: string,
   side: HandshakeSide,

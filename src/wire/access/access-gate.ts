@@ -21,7 +21,7 @@ export interface Identity {
   readonly name: string
   /** Hash of the token or password that the caller presented. Changing that token or password invalidates this identity. */
   readonly shown?: string | undefined
-  /** Roles as `ROLE@context`, for a caller that other nodes cannot look up. A forwarded call carries `id`, `name` and `roles`. */
+  /** Roles as `ROLE@context`. Set if other nodes cannot look up the caller. A forwarded call carries `id`, `name` and `roles`. */
   readonly roles?: readonly string[] | undefined
 }
 

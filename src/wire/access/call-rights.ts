@@ -20,7 +20,7 @@ export class CallRights {
     return this.gate.rolesOf?.(this.identity) ?? this.identity.roles ?? []
   }
 
-  /** Returns whether the caller may perform `operation` (by default, that of the call) in `context`, or in any context if undefined. */
+  /** Returns whether the caller may perform `operation` (default: the call's own) in `context`, or in any context if that is undefined. */
   may(context: string | undefined, operation = this.operation): boolean {
     return this.gate.may(this.identity, operation, context)
   }

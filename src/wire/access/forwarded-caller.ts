@@ -2,7 +2,7 @@ import { ServerError } from '../server-error.js'
 import type { AccessGate, Identity } from './access-gate.js'
 import { ALL_RIGHTS, type AuthorizedCall, CallRights, NO_RIGHTS } from './call-rights.js'
 
-/** Maximum size of an encoded caller. Nodes of every version close the connection if a call exceeds it. */
+/** Maximum size of an encoded caller. Nodes of every version close the connection if they receive a larger caller. */
 export const CALLER_BYTES_MAX = 4096
 
 const ENCODED_ANONYMOUS = serializeIdentity(NO_RIGHTS.identity)
@@ -36,7 +36,7 @@ export function encodeCaller({
 
 /**
  * Returns the rights for a call that another node authorized and forwarded. Pass this node's `gate` even if access control is disabled
- * here. A call without a caller, as sent by version 0.2.0, is limited to what the forwarding node authorized.
+ * here. Version 0.2.0 sends no caller, so its calls are limited to the operation and context that the forwarding node authorized.
  */
 export function forwardedRights(
   caller: string | undefined,

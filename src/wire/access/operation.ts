@@ -83,7 +83,7 @@ export const OPERATIONS = {
   LIST_USERS: CONFIGURATION,
   MERGE_USER: ADMINISTRATION,
   DELETE_USER: ADMINISTRATION,
-  /** Viewing and changing the setup of this node. Axon Server does not restrict this. */
+  /** Covers viewing and changing the setup of this node. Axon Server requires no role for this. */
   ADMINISTER_NODE: ADMINISTRATION,
   /** Granted to every authenticated caller that has any role in the context. */
   AUTHENTICATED: [],

@@ -14,7 +14,7 @@ export interface CallStatus {
   readonly errorCode: ErrorCode
 }
 
-/** Converts an error to the status that ends a call. Anything but a `ServerError`, including a malformed message, is AXONIQ-0001. */
+/** Converts an error to a call's final status. Any error that is not a `ServerError`, even a malformed message, becomes AXONIQ-0001. */
 export function toCallStatus(error: unknown): CallStatus {
   const errorCode = error instanceof ServerError ? error.code : 'AXONIQ-0001'
   const message = error instanceof Error ? error.message : String(error)

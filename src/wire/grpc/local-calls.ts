@@ -25,7 +25,7 @@ export interface LocalCalls {
 export const LocalCalls = token<LocalCalls>('wire/LocalCalls@1')
 
 /**
- * An extension point for HTTP routes that translate to the gRPC methods of the contributing plugin. The plugin `rest-messages` serves them,
- * so a node without that plugin has none of them.
+ * An extension point for HTTP routes that translate to the gRPC methods of the contributing plugin. The routes exist only on nodes that run
+ * the `rest-messages` plugin, which serves them.
  */
 export const LocalCallRoutes = token<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')

@@ -17,7 +17,7 @@ export class MemoryQuota {
     return this.#usedBytes
   }
 
-  /** Reserves bytes for a caller, or returns false if that would exceed the limit. Any size is accepted while nothing is reserved. */
+  /** Reserves bytes for a caller, or returns false if that would exceed the limit. If the quota is empty, any size is accepted. */
   tryAcquire(caller: string, bytes: number): boolean {
     const isFull = this.#usedBytes > 0 && this.#usedBytes + bytes > this.bytesMax
     if (isFull && (this.#held.get(caller) ?? 0) + bytes > this.#guaranteedBytes) return false

@@ -17,7 +17,7 @@ export interface CallMetadata {
 export interface ServerCall {
   readonly path: string
   readonly metadata: CallMetadata
-  /** The `axoniq-context` header, else the `context` header, else `default`. Known to exist unless the method sets `anyContext`. */
+  /** Taken from the `axoniq-context` or `context` header, or else `default`. The context exists, unless the method sets `anyContext`. */
   readonly context: string
   /** The caller's permissions, which are preserved when the call is forwarded. Unrestricted if access control is disabled. */
   readonly rights: CallRights
@@ -64,7 +64,7 @@ export interface StreamListener {
 interface MethodBase {
   /** The method path, as `/package.Service/Method`. */
   readonly path: string
-  /** Skips the check of the call's context because the request names its own contexts. The service must check `rights` for each. */
+  /** Skips checking the call's context, because the request names its own contexts. The service must check `rights` for each of them. */
   readonly anyContext?: boolean
   /** Which node of the cluster serves the method. Defaults to the node that received the call. */
   readonly place?: CallRoute
@@ -90,7 +90,7 @@ export interface StreamMethod extends MethodBase {
   repeatable?(call: ServerCall): IdempotentRetry
   /** Whether the response stream is unbounded. Such a stream fails when its route changes, so that the client reopens it. */
   readonly isEndless?: boolean
-  /** Tracks the responses that an unbounded stream owes its client. Called once per call, on the node that the client is connected to. */
+  /** Creates a tracker for the final responses of an unbounded stream. Called once per call, on the node that the client connected to. */
   finalAnswers?(): FinalResponses
   open(call: StreamCall): StreamListener
 }
@@ -106,7 +106,7 @@ export interface FinalResponses {
 export interface IdempotentRetry {
   /** Returns a message that is appended to the call to tell the service that this is a retry. */
   mark(): Buffer
-  /** Returns whether an error from the retry also applies to the first attempt. After any other error, the outcome remains unknown. */
+  /** Returns whether an error from the retry proves that the first attempt failed too. Any other error leaves the outcome unknown. */
   isVerdict(error: unknown): boolean
 }
 

@@ -28,13 +28,13 @@ export interface RouteDefinition<Params, Query, Body, Declared>
     Omit<RouteDescription, 'parameters' | 'body' | 'answers'> {
   readonly params?: Params
   /**
-   * A parameter with a `default` is optional for the client, and always present for the handler. An optional parameter that is sent
-   * empty counts as absent, unless it is an unconstrained string without a default.
+   * A parameter with a `default` is optional for the client, and always present for the handler. An empty value for an optional parameter
+   * is treated as absent, unless the parameter is an unconstrained string without a default.
    */
   readonly query?: Query
-  /** Validated and documented only: the handler receives the raw headers. */
+  /** Headers are validated and documented, but not converted: the handler receives the raw values. */
   readonly headers?: JsonSchema
-  /** Makes a body mandatory. Unknown members are accepted, and an optional member that is `null` counts as absent. */
+  /** If set, the request must have a body. Unknown members are accepted, and an optional member that is `null` is treated as absent. */
   readonly body?: Body
   /** The media type of `body`. A type other than JSON is documented but not parsed or validated, so the handler must read `text`. */
   readonly bodyType?: string
@@ -47,9 +47,8 @@ export interface RouteDefinition<Params, Query, Body, Declared>
 }
 
 /**
- * Defines an HTTP route for the `HttpRoutes` extension point. Its schemas validate the request, type the handler, and document the
- * route in OpenAPI. They can be built with `Type` or written as plain JSON Schema, which provides no types. Nothing is compiled until a
- * request needs it.
+ * Defines an HTTP route for the `HttpRoutes` extension point. The route's schemas validate the request, type the handler, and document the
+ * route in OpenAPI. Build them with `Type`, or write plain JSON Schema if you need no type inference. Each schema is compiled on first use.
  */
 export function defineRoute<
   Params extends JsonSchema,
@@ -92,7 +91,7 @@ function describeParameters(
   }))
 }
 
-/** Moves the annotations out of a schema, because OpenAPI expects them beside it. */
+/** Splits the description and examples from a schema, because OpenAPI expects them next to the schema rather than inside it. */
 function describeSchema({ description = '', examples = [], ...schema }: JsonSchema) {
   return { description: String(description), schema, example: (examples as unknown[])[0] }
 }

@@ -32,9 +32,9 @@ export interface HttpRoute {
   /** Admits callers who have the permission in any context. The handler must then check `rights` for each context that it uses. */
   readonly anyContext?: boolean
   /**
-   * Applies Axon Server's rule for administration routes: the permission is required in every context that the query or the
-   * `AxonIQ-Context` header names, separated by commas. If they name none, it is required in `_admin`, or for a GET in any context.
-   * A `:context` in the path is not considered.
+   * Applies Axon Server's rule for administration routes. The caller needs the permission in every context that is listed, comma-separated,
+   * in the query or the `AxonIQ-Context` header. If no context is listed, the caller needs it in `_admin`, or in any context for a GET
+   * request. A `:context` in the path is ignored.
    */
   readonly adminContext?: boolean
   readonly description?: RouteDescription
@@ -55,7 +55,7 @@ export interface HttpRequest {
   readonly query: URLSearchParams
   /** The request headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
-  /** `:context` from the path, else the `context` parameter or the `AxonIQ-Context` header, else `default`. It may not exist. */
+  /** The first of: `:context` in the path, the `context` parameter, the `AxonIQ-Context` header, `default`. The context may not exist. */
   readonly context: string
   readonly rights: CallRights
   /** The caller's IP address. */
@@ -87,8 +87,8 @@ export interface HttpResponse<Json = unknown> {
   /** The media type. Defaults to JSON for `json` and to plain text for `body`, both in UTF-8. */
   readonly type?: string
   /**
-   * An iterable, such as a generator of server-sent events, is streamed with backpressure. The headers are sent with its first chunk.
-   * It must stop waiting when the request's `signal` is aborted.
+   * An iterable, such as a generator of server-sent events, is streamed with backpressure. The headers are sent with the first chunk. The
+   * iterable must stop waiting for data when the request's `signal` is aborted.
    */
   readonly body?: string | Buffer | AsyncIterable<string | Buffer>
 }

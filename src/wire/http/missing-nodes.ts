@@ -1,8 +1,8 @@
 import type { ContentDescription, JsonSchema } from './route-description.js'
 
 /**
- * The response headers in which a cluster-wide list names the nodes whose data it lacks, URL-encoded and separated by commas. The body
- * cannot hold them, because the protocol defines it as a bare array.
+ * Response headers that name the nodes whose data is missing from a cluster-wide list. The names are URL-encoded and comma-separated. They
+ * cannot go in the body, because the protocol defines the body as a bare array.
  */
 export const MISSING_NODE_HEADERS = { silent: 'Myelin-Silent-Nodes', older: 'Myelin-Older-Nodes' } as const
 
@@ -18,7 +18,7 @@ export function missingNodeHeaders(...results: readonly MissingNodes[]): Record<
   return headers
 }
 
-/** Returns the `responses` of a route that collects its result from all nodes, and sends `missingNodeHeaders`. */
+/** Returns the `responses` declaration for a route that collects its result from all nodes and sends `missingNodeHeaders`. */
 export function clusterWideResponse<Schema extends JsonSchema>(description: string, schema: Schema) {
   const headers = {
     [MISSING_NODE_HEADERS.silent]: 'Nodes that did not respond, if any. Their data is missing.',

@@ -28,7 +28,7 @@ export interface ConnectionOptions extends LivenessOptions, StreamManagerOptions
   readonly nowMs: () => number
 }
 
-/** A window below this size counts as tiny. A client can keep its window tiny to force a response into many small frames. */
+/** Threshold for a tiny flow-control window. A client can keep its window tiny to force a response into many small frames. */
 const TINY_WINDOW_BYTES = 64
 
 /**
@@ -44,7 +44,7 @@ export class Http2Connection implements MemoryConsumer {
   readonly #liveness: Liveness
   #isClosed = false
   #isDraining = false
-  /** The tasks waiting for the latest `afterRoundTrip` ping, and the value of `#output.writes` when that ping was queued. */
+  /** The tasks waiting for the latest `afterRoundTrip` PING. `#pingQueuedAt` is the value of `#output.writes` when it was queued. */
   #tasks: (() => void)[] = []
   #pingQueuedAt = -1
   #isDrained = false
@@ -223,7 +223,7 @@ export class Http2Connection implements MemoryConsumer {
     this.scheduler.run()
   }
 
-  /** Returns the current send window. Tiny updates to a large window are harmless: the C, C++ and Python clients send one per response. */
+  /** Returns the send window. Tiny updates to a large window are not a flood: C, C++ and Python clients send them routinely. */
   #windowOf(streamId: number): number {
     if (streamId === 0) return this.scheduler.windowBytes
     return this.#streams.streams.get(streamId)?.sendWindowBytes ?? WINDOW_BYTES_MAX

@@ -11,9 +11,9 @@ export interface Http2Limits {
   readonly headerBytesMax: number
   /** Maximum number of header fields in a request. An indexed field costs the client one byte but takes eight bytes of our memory. */
   readonly headerFieldsMax: number
-  /** Number of unsent bytes on one stream at which its writer gets backpressure. */
+  /** Once this many bytes are unsent on a stream, backpressure is applied to its writer. */
   readonly streamBufferBytes: number
-  /** Number of unsent bytes on the connection at which further data is queued in its stream. */
+  /** Once this many bytes are unsent on the connection, further data is queued per stream. */
   readonly unsentBytesMax: number
   /** Allowance on top of `unsentBytesMax` for unsent replies to PING, SETTINGS and invalid frames. */
   readonly unsentControlBytesMax: number

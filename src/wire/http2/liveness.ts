@@ -10,8 +10,8 @@ export interface LivenessOptions {
 }
 
 /**
- * A suspended process reads nothing, which must not be mistaken for a silent client. So each check counts at most `STEP_MS_MAX` of idle
- * time, and a timeout requires `CHECKS_MIN` consecutive idle checks, between which pending input is read.
+ * A pause of this process must not be mistaken for a silent client. Each check therefore adds at most `STEP_MS_MAX` to the idle time, and a
+ * timeout requires `CHECKS_MIN` consecutive idle checks. Pending input is read between the checks.
  */
 const STEP_MS_MAX = 200
 const CHECKS_MIN = 4

@@ -1,6 +1,6 @@
 /** Estimated memory of an open request, excluding its headers. */
 const REQUEST_BYTES = 1024
-/** How far the responses to open requests may push usage beyond `bytesMax` before eviction starts immediately. */
+/** Eviction starts immediately if responses to open requests push memory usage above this multiple of `bytesMax`. */
 const CEILING_FACTOR = 4 / 3
 /** How long the budget may stay exhausted before eviction starts. */
 const FULL_MS_MAX = 2000
@@ -32,7 +32,7 @@ export class MemoryBudget {
     return this.#bytes
   }
 
-  /** Charges a new request and returns its size, or 0 if the budget is exhausted. `connectionBytes` is its connection's current usage. */
+  /** Charges a new request and returns its size, or 0 if the budget is exhausted. `connectionBytes` is what the connection uses now. */
   admit(headerBytes: number, connectionBytes: number): number {
     const bytes = REQUEST_BYTES + headerBytes
     if (this.isExhausted(connectionBytes + bytes)) return 0

@@ -17,7 +17,7 @@ export class ReceiveWindow {
 
   /**
    * Restores the window, except for the `heldBytes` that are buffered for a paused listener, and returns the increment to send. Returns 0
-   * if the increment is less than half of the usable window or a sixteenth of the whole, which is not worth a WINDOW_UPDATE frame.
+   * if the increment is too small to justify a WINDOW_UPDATE: less than half of the usable window, or a sixteenth of the full window.
    */
   replenish(heldBytes: number): number {
     const bytes = this.#consumed - heldBytes

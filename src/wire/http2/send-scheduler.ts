@@ -20,15 +20,15 @@ export class SendScheduler {
   readonly table = new EncoderTable()
   /** Streams that have data to send. */
   readonly #waiting = new Set<Sender>()
-  /** Streams that only have to end their response, which is not subject to flow control. */
+  /** Streams that have sent all data and only need to end their response. Ending a response is not subject to flow control. */
   readonly #ending = new Set<Sender>()
   #isRunning = false
 
   constructor(
     readonly output: FrameWriter,
-    /** Number of unsent bytes on the connection at which further data is queued in its stream. */
+    /** Once this many bytes are unsent on the connection, further data is queued per stream. */
     private readonly unsentBytesMax: number,
-    /** Number of unsent bytes on one stream at which its writer gets backpressure. */
+    /** Once this many bytes are unsent on a stream, backpressure is applied to its writer. */
     readonly streamBufferBytes: number
   ) {}
 
@@ -82,7 +82,7 @@ export class SendScheduler {
   }
 }
 
-/** Copies `source` into `target`. Most sources are only a few bytes long, and for those a loop beats `set` and `Buffer.copy`. */
+/** Copies `source` into `target`. Most sources are only a few bytes long, so a loop is faster than `set` or `Buffer.copy`. */
 export function copyBytes(source: Buffer, target: Buffer, at: number): void {
   const { length } = source
   if (length > 64) target.set(source, at)

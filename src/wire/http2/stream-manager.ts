@@ -25,7 +25,7 @@ export interface StreamManagerOptions {
 
 /** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
 const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
-/** How many client-closed streams to remember. A frame on one of them is an error; on any other closed stream it may just be late. */
+/** Number of client-closed streams to remember. A frame on such a stream is an error; other closed streams may still get late frames. */
 const ENDED_MAX = 32
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
@@ -154,7 +154,7 @@ export class StreamManager implements StreamOwner {
     this.#heldBytes -= stream.heldBytes
     this.memoryBytes -= stream.memoryBytes
     this.options.memory.change(-stream.memoryBytes)
-    // The stream's buffered bytes may have exhausted the connection window, and then no frame would arrive to trigger an update.
+    // Send an update now: if this stream's buffered bytes exhausted the connection window, no further frame would arrive to trigger it.
     if (stream.heldBytes > 0) this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
   }
 
@@ -280,8 +280,8 @@ export class StreamManager implements StreamOwner {
   }
 
   /**
-   * Handles a frame on a closed stream, which is either still in flight or invalid. RFC 9113 §5.1 requires a connection error in some
-   * invalid cases, but grpc-java sends pending data after cancelling a call, so only the stream is reset.
+   * Handles a frame on a closed stream. The frame was either already in flight or is invalid. RFC 9113 §5.1 requires a connection error in
+   * some invalid cases, but grpc-java sends pending data after cancelling a call, so only the stream is reset.
    */
   #onClosedStream(streamId: number): void {
     this.checkNotIdle(streamId)

@@ -102,7 +102,7 @@ export class Http2Stream implements Sender {
     this.#queue.add(body)
     const hasCapacity = this.owner.queued(this, length)
     scheduler.enqueue(this)
-    // After one write has returned false, all writes do until `onDrain`, even if space frees up in the meantime.
+    // Once a write has returned false, every write returns false until `onDrain`, even if space frees up in the meantime.
     this.#isDrainAwaited ||=
       this.queuedBytes >= scheduler.streamBufferBytes || (!hasCapacity && this.queuedBytes > 0)
     return !this.#isDrainAwaited
@@ -205,7 +205,7 @@ export class Http2Stream implements Sender {
     this.#sendHeaders()
     if (this.#end === END_OF_DATA) scheduler.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
     else scheduler.headers(this.id, Flag.END_HEADERS | Flag.END_STREAM, this.#end!)
-    // Reset the stream, or a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1).
+    // Reset the stream, because a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1).
     if (!this.hasEnded) this.owner.reset(this.id, ErrorCode.NO_ERROR)
     this.#close()
   }

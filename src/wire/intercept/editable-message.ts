@@ -14,7 +14,7 @@ import { replaceFields, withEmbeddedMessage, wrapMessage } from '../scan/splice.
 import { ServerError } from '../server-error.js'
 import type { InterceptedMessage, Payload } from './interceptor.js'
 
-/** The details in which events, commands and queries differ for interception. */
+/** Describes one kind of intercepted message: event, command or query. */
 export interface MessageKind<Head> {
   readonly content: ContentFormat
   readonly refusalCode: ErrorCode
@@ -41,7 +41,7 @@ export interface MessageOrigin {
 export const KEY_FIELD = 1
 export const VALUE_FIELD = 2
 const EMPTY = Buffer.alloc(0)
-/** `ReadonlyMap` is not enforced at run time, and changes to the map would silently fail to reach the message. */
+/** Makes writes to the metadata map throw. `ReadonlyMap` is not enforced at run time, and such writes would be silently lost. */
 const READ_ONLY = { set: throwReadOnly, delete: throwReadOnly, clear: throwReadOnly }
 
 /** A message that is edited by replacing individual fields in a copy, which preserves unknown fields and 64-bit integers exactly. */

@@ -18,7 +18,7 @@ import {
 } from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
 
-/** Runs the interceptors and returns the possibly modified message. Throws a `ServerError` if one of them rejects it or fails. */
+/** Runs the interceptors and returns the possibly modified message. Throws a `ServerError` if an interceptor rejects it or fails. */
 export type Intercept = (message: Buffer, origin: MessageOrigin) => Buffer
 
 /**
@@ -128,7 +128,7 @@ function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): Int
   }
 }
 
-/** Wraps a hook so that its failure fails the message. Skipping the hook instead could store data that it was meant to remove. */
+/** Wraps a hook so that the message is rejected if the hook fails. Skipping the hook could store data that it was meant to remove. */
 function guarded<Head>(
   name: string,
   hook: Hook<Head>,

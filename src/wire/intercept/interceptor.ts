@@ -5,7 +5,7 @@ import type { ScannedCommand, ScannedQuery } from '../scan/request-scan.js'
 
 /**
  * Inspects client messages before they are stored or routed, and can modify or reject them. The methods are synchronous and block the event
- * loop while they run. If one throws or returns a promise, the message fails with AXONIQ-6100.
+ * loop while they run. If a method throws or returns a promise, the message fails with AXONIQ-6100.
  */
 export interface Interceptor {
   /** Identifies the interceptor in errors and logs. */
@@ -15,7 +15,7 @@ export interface Interceptor {
   snapshot?(message: InterceptedMessage<InterceptedEventHead>): void
   /** Called for each command, on the node that the sender is connected to. */
   command?(message: InterceptedMessage<ScannedCommand>): void
-  /** Like `command`, for queries. Also called for the query of a subscription and for each request for its initial result. */
+  /** Like `command`, but for queries. For a subscription query, it is called on subscribing and for each initial-result request. */
   query?(message: InterceptedMessage<ScannedQuery>): void
 }
 

@@ -17,9 +17,9 @@ const REQUEST_FIELDS: Readonly<Record<number, number>> = {
 
 /** The result of scanning the outer message of a handler stream. */
 export interface Envelope {
-  /** Field number of the `oneof` member that is set (the last one wins), or 0 if there is none that this server knows. */
+  /** Field number of the `oneof` member that is set, or 0 if no known member is set. If there are several, the last member wins. */
   readonly field: number
-  /** That member's message is the range [`start`, `end`) of the scanned bytes. */
+  /** The message in that `oneof` member occupies the range [`start`, `end`) of the scanned bytes. */
   readonly start: number
   readonly end: number
   readonly instructionId: string

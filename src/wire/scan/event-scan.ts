@@ -91,7 +91,7 @@ export class EventScanner implements ScannedEvent {
   }
 }
 
-/** Throws `MalformedMessageError` if clients could not decode one of the events. Once stored, such an event would block every reader. */
+/** Throws `MalformedMessageError` if any of the events is undecodable. Once stored, an undecodable event would block every reader. */
 export function checkEvents(events: readonly Buffer[]): void {
   for (const event of events) checkMessage(new FieldReader(event), CLASSIC_EVENT_SHAPE)
 }

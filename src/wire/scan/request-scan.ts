@@ -5,7 +5,7 @@ import { checkEmbedded, META_DATA_ENTRY_SHAPE, SERIALIZED_OBJECT_SHAPE } from '.
 
 /** Tags that `Command` (command.proto) and `QueryRequest` (query.proto) have in common. */
 const TAGS = { messageIdentifier: 10, name: 18, payload: 34, metaData: 42 }
-/** The remaining tags differ, because only a query has a response type. No field has the tag 0. */
+/** The remaining tags differ, because only a query has a response type. The tag 0 is a placeholder that matches no field. */
 const COMMAND_TAGS = { responseType: 0, processingInstruction: 50, clientId: 58, componentName: 66 }
 const QUERY_TAGS = { responseType: 50, processingInstruction: 58, clientId: 66, componentName: 74 }
 
@@ -35,8 +35,8 @@ export interface ScannedQuery {
 }
 
 /**
- * Reads the routing fields of a `Command`. Throws `MalformedMessageError` if a handler would be unable to decode the command, because
- * a client that receives such a message loses its stream.
+ * Reads the routing fields of a `Command`. Throws `MalformedMessageError` if a handler would be unable to decode the command, because an
+ * undecodable message would terminate the handler's stream.
  */
 export function scanCommand(command: Buffer): ScannedCommand {
   const fields = new RequestFields(command, COMMAND_TAGS)
@@ -50,7 +50,7 @@ export function scanCommand(command: Buffer): ScannedCommand {
   }
 }
 
-/** Reads the routing fields of a `QueryRequest`. Validates the request as strictly as `scanCommand` does, for the same reason. */
+/** Reads the routing fields of a `QueryRequest`. Like `scanCommand`, it throws if a handler would be unable to decode the request. */
 export function scanQueryRequest(request: Buffer): ScannedQuery {
   const fields = new RequestFields(request, QUERY_TAGS)
   return {

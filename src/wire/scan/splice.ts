@@ -68,7 +68,7 @@ export function withInt64(message: Buffer, fieldTag: number, value: number): Buf
   return replaceFields(message, tag => tag === fieldTag, encodeInt64Fields([value], fieldTag >>> 3))
 }
 
-/** Encodes the values as int64 fields with consecutive field numbers. Zeros are written too, as members of a `oneof` require. */
+/** Encodes the values as int64 fields with consecutive field numbers. Zeros are written too, because `oneof` members require it. */
 export function encodeInt64Fields(values: readonly number[], firstField = 1): Buffer {
   const bytes = Buffer.allocUnsafe(values.length * NUMBER_FIELD_BYTES_MAX)
   let at = 0

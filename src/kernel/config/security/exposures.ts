@@ -10,8 +10,8 @@ export interface Exposure {
 }
 
 /**
- * Finds ports through which mutual TLS can be bypassed even though every setting takes effect. A firewall may block such a port, so
- * exposures do not prevent startup. They are errors in `myelin config check`, and warnings in the log and in `myelin status`.
+ * Finds ports that let callers bypass mutual TLS, even though all settings are valid and in effect. These exposures do not prevent startup,
+ * because a firewall may block the port. They are errors in `myelin config check`, and warnings in the log and `myelin status`.
  */
 export function findExposures(settings: Settings): Exposure[] {
   const isMutual =

@@ -13,13 +13,13 @@ import {
 } from './rule.js'
 import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-settings.js'
 
-/** Rules for known properties that have no effect, either at all or unless another property is set. */
+/** Rules for known properties that never have an effect, or that take effect only if another property is set. */
 export const KNOWN_RULES: readonly SecurityRule[] = [
   { keys: /^(axoniqaxonserversslenabled|serversslenabled)$/, evaluate: () => undefined },
   {
     keys: /^axoniqaxonserverssl/,
     evaluate: (setting, protection) => {
-      // HTTPS shares these properties, but client-auth=require always refers to gRPC.
+      // These properties also apply to HTTPS, except that client-auth=require always refers to gRPC.
       const isShared =
         /ssl(trustmanagerfile|clientcertprincipal|clientauth)$/.test(setting.id) &&
         !/^require$/i.test(setting.value)

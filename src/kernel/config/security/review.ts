@@ -41,12 +41,12 @@ const SWITCHES: readonly PropertyName[] = [
   'spring.config.import'
 ]
 
-/** A shorter key, such as `sql.enabled`, may resemble one of these properties by coincidence. */
+/** Keys shorter than this must match exactly, because a key such as `sql.enabled` may resemble a security property by coincidence. */
 const SHORT_KEY_LENGTH = 12
 
 /**
- * Makes security settings fail closed: a setting is rejected if ignoring it would leave the node less secure than requested. A setting that
- * requests nothing stricter than the node's actual behavior causes at most a warning.
+ * Makes security settings fail closed: a setting is rejected if ignoring it would leave the node less secure than requested. If the node is
+ * already at least as strict as the setting requests, the result is at most a warning.
  */
 export function reviewSecurity(
   settings: Settings,
@@ -113,12 +113,12 @@ function evaluateTypo(setting: SecuritySetting, { set }: ResolvedValues): RuleOu
 
 function switchMeantBy({ id, key }: SecuritySetting): string | undefined {
   if (/accesscontrolenabled?$/.test(id)) return SWITCHES[0]
-  // Clients that share the file use `axon.axonserver.ssl-enabled`, but nothing under `ssl.`.
+  // A client that shares this file may set `axon.axonserver.ssl-enabled`, but `axon.axonserver.ssl.*` must be meant for the server.
   const name = key.replace(/^axon\.axonserver\.(?=ssl\.)/i, 'axoniq.axonserver.')
   return nearestName(name, SWITCHES, id.length < SHORT_KEY_LENGTH ? 0 : 2)
 }
 
-/** Yields protections that one source enables and a higher-priority source blanks out, such as an unfilled template variable. */
+/** Yields protections that one source enables but a higher-priority source sets to empty, as an unfilled template variable would. */
 function* blankedSwitches(
   sources: readonly ConfigurationSource[],
   { set }: ResolvedValues
@@ -130,7 +130,7 @@ function* blankedSwitches(
   }
 }
 
-/** Returns the unknown keys by id, each with the entry (or the list items) from the highest-priority source that sets it. */
+/** Groups the unknown keys by id. Each id maps to the entry, or the list items, from the highest-priority source that sets it. */
 function unknownEntries(sources: readonly ConfigurationSource[]): Map<string, RawEntry[]> {
   const strongest = new Map<string, RawEntry[]>()
   for (const { unknown, foreign = [] } of sources) {

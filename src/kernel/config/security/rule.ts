@@ -25,8 +25,8 @@ export interface RuleOutcome {
 }
 
 /**
- * A security rule. The first rule whose `keys` match a setting's `id` applies. `evaluate` returns undefined if the setting takes effect or
- * requests nothing stricter than what is in effect.
+ * A security rule. The first rule whose `keys` match a setting's `id` applies. `evaluate` returns undefined if the setting takes effect, or
+ * if the node is already at least as strict as the setting requests.
  */
 export interface SecurityRule {
   readonly keys: RegExp
@@ -49,7 +49,7 @@ export function isDisabledValue(value: string): boolean {
 
 export const ENABLE_ACCESS_CONTROL = 'Set axoniq.axonserver.accesscontrol.enabled=true'
 
-/** Evaluates a setting for an unsupported login method. With access control enabled, ignoring it grants no extra access. */
+/** Evaluates a setting for an unsupported login method. Ignoring the setting is safe only if access control is enabled. */
 export function unsupportedLogin({ hasAccessControl }: ActiveProtections): RuleOutcome {
   return hasAccessControl
     ? warn(

@@ -30,7 +30,7 @@ const TRUST = /crl|ocsp|revo[ck]|(trust\w*|ca|cacert|cacertificate)(file|path|ce
 /** Matches only at the start of a word, because `accesslog` and `processlimit` also contain `ssl`. */
 const SECURITY_WORD =
   /\.(m?tls|ssl|https|cipher|access\.?control|acl\b|o?auth(?!or\b)|security|ldap|oidc|saml|sso\b|(ip\.?)?(allow|white|deny)\.?list|allowed\.?(ip|host|network))/
-/** Matches flags that are secure when disabled. */
+/** Matches flags that relax security, and are therefore safe when set to false. */
 const PERMISSION = /allow|permit|insecure|skip|disable|anonymous|plaintext/
 const OBSOLETE_ALGORITHM = /^(SSLv\w+|D?TLSv1(\.[01])?|RC4|3?DES\w*|MD[25]\w*|anon|NULL)$/i
 

@@ -6,7 +6,7 @@ import { ConfigurationError } from '../configuration-error.js'
 export interface ConfigurationLocation {
   readonly kind: 'directory' | 'file'
   readonly path: string
-  /** An extension that overrides the file's own when choosing the parser, such as `.yaml` from `secrets[.yaml]`. */
+  /** The file extension that selects the parser, if it differs from the real extension. For `secrets[.yaml]`, it is `.yaml`. */
   readonly format?: string
 }
 
@@ -78,7 +78,7 @@ export function profileVariant(file: string, profile: string): string {
   return join(dirname(file), `${basename(file, extension)}-${profile}${extension}`)
 }
 
-/** Expands wildcards in a path. If the path does not exist, throws with the message `missing`, unless that is undefined. */
+/** Expands wildcards in a path. If the path does not exist and `missing` is defined, throws with `missing` as the message. */
 function readPath(path: string, written: string, missing: string | undefined): ConfigurationLocation[] {
   if (basename(path) === '*') return subdirectories(dirname(path))
   if (basename(dirname(path)) === '*')

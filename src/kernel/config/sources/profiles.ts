@@ -7,8 +7,8 @@ const INCLUDE = 'spring.profiles.include'
 const GROUP = 'spring.profiles.group.<profile>'
 
 /**
- * Returns the active profiles in order of increasing precedence: the included profiles, then the active ones, or the default ones if there
- * are neither. Each profile is followed by the members of its group.
+ * Returns the active profiles in order of increasing precedence: first `spring.profiles.include`, then `spring.profiles.active`. If both
+ * are empty, returns the default profiles. Each profile is followed by the members of its group.
  */
 export function activeProfiles(
   sources: readonly ConfigurationSource[],
@@ -37,7 +37,7 @@ export function activeProfiles(
   return [...profiles]
 }
 
-/** Returns whether a document with this profile condition applies. Until `profiles` is known, only unconditional documents do. */
+/** Returns whether a document with this profile condition applies. While `profiles` is unknown, only unconditional documents apply. */
 export function matchesProfiles(
   condition: readonly string[] | undefined,
   profiles: readonly string[] | undefined

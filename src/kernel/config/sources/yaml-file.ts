@@ -4,7 +4,7 @@ import { ConfigurationError } from '../configuration-error.js'
 import { createDocument, type FileDocument } from './document.js'
 import { flattenTree } from './tree.js'
 
-/** Loads the YAML library lazily: it takes longer than reading all other sources, and most installations have no YAML file. */
+/** Loads the YAML library lazily, because loading it takes longer than reading all other sources, and YAML files are rare. */
 function loadYaml(): typeof import('yaml') {
   return createRequire(import.meta.url)('yaml')
 }

@@ -56,7 +56,8 @@ export class GrpcConnection implements RequestHandler, CallOwner {
 
   /**
    * Runs `task` after a PING round trip. Node.js sends a PING acknowledgment ahead of the other frames in the same write, so the task is
-   * deferred until a RST_STREAM right behind it has been read. Tasks that share a PING run together, so that their appends share a batch.
+   * deferred until those frames, which may include a RST_STREAM, have been read. Tasks that share a PING run together, so that their
+   * appends are batched.
    */
   afterRoundTrip(task: () => void): void {
     this.http2.afterRoundTrip(() => {

@@ -127,7 +127,7 @@ export class MessageDeframer {
     chunks[chunks.length - 1] = joined.subarray(start, start + length)
   }
 
-  /** Updates the budget, and fails the call if it adds bytes over the limit. While paused, flow control bounds the data instead. */
+  /** Charges buffered bytes to the budget. Over budget, the call fails, unless it is authenticated and paused (flow control bounds it). */
   #updateBudget(): void {
     const { reassembly } = this.options
     const change = this.#bufferedBytes - this.#countedBytes

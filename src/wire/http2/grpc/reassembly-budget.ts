@@ -10,11 +10,11 @@ export class ReassemblyBudget {
 
   constructor(
     readonly bytesMax: number,
-    /** The server-wide budget, if this one belongs to a single connection. */
+    /** The server-wide budget. Set only on a per-connection budget. */
     private readonly parent?: ReassemblyBudget
   ) {}
 
-  /** Creates a budget for one connection, whose bytes also count toward this one. */
+  /** Creates a budget for one connection. Its bytes are also charged to this server-wide budget. */
   forConnection(): ReassemblyBudget {
     return new ReassemblyBudget(GUARANTEED_BYTES, this)
   }
@@ -23,7 +23,7 @@ export class ReassemblyBudget {
     return this.#bytes
   }
 
-  /** Bytes buffered by all connections, even if this budget belongs to a single one. */
+  /** Bytes buffered by all connections. A per-connection budget also reports the server-wide total. */
   get totalBytes(): number {
     return this.parent?.totalBytes ?? this.#bytes
   }

@@ -7,11 +7,11 @@ import type { ReassemblyBudget } from './reassembly-budget.js'
 export interface CallListener {
   /** Delivers one message, as a view of the read buffer. */
   onMessage(message: Buffer): void
-  /** Called when the client half-closes. If that commits the call, the transport has first verified that no cancellation follows. */
+  /** Called when the client half-closes. If the half-close commits the call, the transport has already ruled out a cancellation. */
   onEnd(): void
   /** Called when the client violates the gRPC protocol or exceeds a limit. The listener must finish the call. */
   onError(error: GrpcStatusError): void
-  /** Called on cancellation, connection loss or deadline expiry. Return true if work continues, and call `release` once it is done. */
+  /** Called on cancellation, connection loss or deadline expiry. Return true if work continues, and call `release` when it finishes. */
   onAbort(): boolean
   /** Called when the listener may write again after `write` returned false. */
   onDrain(): void

@@ -6,8 +6,8 @@ const SIZE_UPDATE_TO_ZERO = Buffer.of(0x20)
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Tracks the HPACK dynamic table for response headers. The table is used only while the client allows at least the default size; once the
- * client lowers that, all fields are sent as literals.
+ * Tracks the HPACK dynamic table for response headers. The table is used only while the client allows at least the default size. Once the
+ * client sets a smaller limit, all fields are sent as literals.
  */
 export class EncoderTable {
   /** Number of entries added to the table. */
