@@ -27,7 +27,7 @@ export function rootRoutes(
     summary: 'Check that the server is running',
     responses: {
       200: {
-        description: 'Browsers get the dashboard instead',
+        description: 'A plain-text confirmation. Browsers receive the dashboard instead',
         type: 'text/plain',
         schema: Type.String({ examples: ['Myelin is running.'] })
       }

@@ -21,7 +21,7 @@ t.test(
     t.match(await cluster.run('continue-alone'), { exitCode: 1, errors: /Nothing was changed/ })
     t.match(await cluster.run('continue-alone', '--dry-run', '--yes'), {
       exitCode: 0,
-      output: /would continue/
+      output: /would recover/
     })
     t.equal(await cluster.get('/v1/recoveries'), '[]')
     await manual.runNext({ input: 'node-1\n' })

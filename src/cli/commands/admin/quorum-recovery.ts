@@ -37,7 +37,7 @@ async function* recover(args: ParsedArguments, client: AdminClient): AsyncGenera
   const { node, cluster, without, copies: replicas, warnings } = preview
   yield client.isJson
     ? `${JSON.stringify(preview)}\n`
-    : `${node} would continue ${target ?? 'the whole cluster'} without ${without.join(', ')}. Its replicas:\n${replicaTable(replicas)}${warnings.join('\n')}\n`
+    : `${node} would recover ${target ?? 'the whole cluster'} without ${without.join(', ')}. Its replicas:\n${replicaTable(replicas)}${warnings.join('\n')}\n`
   if (args.has('dry-run')) return
   if (!args.has('yes'))
     await promptForName(node, `This cannot be undone. Type ${node} to confirm, or use --yes: `)
