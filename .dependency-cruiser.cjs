@@ -134,7 +134,7 @@ module.exports = {
       to: { pathNot: '^src/consensus/core/' }
     },
     {
-      name: 'driver-components-declare-their-needs',
+      name: 'driver-components-declare-their-dependencies',
       comment:
         'a driver component declares what it needs, and depends on neither the whole group nor all shared resources',
       severity: 'error',

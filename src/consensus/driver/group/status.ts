@@ -1,8 +1,15 @@
 import { type Index, type MemberId, Role, type Term } from '../../core/index.js'
 import { ProgressState } from '../../core/progress.js'
 import type { Fork, Membership } from '../../ports.js'
+import type { ForkGuard } from '../history/fork-guard.js'
+import type { StoredLog } from '../log/stored-log.js'
+import type { CommitGate } from '../members/commit-gate.js'
 import { memberById } from '../members/membership.js'
-import type { GroupComponents } from './components.js'
+import type { Peers } from '../members/peers.js'
+import type { PendingProposals } from '../requests/pending-proposals.js'
+import type { ReadBarriers } from '../requests/read-barriers.js'
+import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
+import type { Replica } from './replica.js'
 
 /** The leader's view of another member. */
 export interface PeerStatus {
@@ -48,6 +55,21 @@ export interface GroupStatus {
   readonly peers: readonly PeerStatus[]
 }
 
+/** The components from which a group's status is collected. */
+export interface StatusSources {
+  readonly replica: Pick<
+    Replica,
+    'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure' | 'fork' | 'stateDigest'
+  >
+  readonly forkGuard: Pick<ForkGuard, 'blockedElection'>
+  readonly peers: Pick<Peers, 'leaderNode' | 'isActive' | 'reportOf'>
+  readonly view: Pick<StoredLog, 'writtenBytes'>
+  readonly pending: Pick<PendingProposals, 'count'>
+  readonly reads: Pick<ReadBarriers, 'count'>
+  readonly gate: Pick<CommitGate, 'required'>
+  readonly stateSender: Pick<SnapshotSender, 'failuresOf'>
+}
+
 const ROLE_NAMES = {
   [Role.follower]: 'follower',
   [Role.candidate]: 'candidate',
@@ -61,7 +83,7 @@ const STATE_NAMES = {
   [ProgressState.snapshot]: 'snapshot'
 } as const
 
-export function collectStatus(id: number, group: GroupComponents): GroupStatus {
+export function collectStatus(id: number, group: StatusSources): GroupStatus {
   const { replica, peers } = group
   const { raft } = replica.core
   return {
@@ -87,12 +109,12 @@ export function collectStatus(id: number, group: GroupComponents): GroupStatus {
   }
 }
 
-function roleOf({ replica }: GroupComponents): GroupStatus['role'] {
+function roleOf({ replica }: StatusSources): GroupStatus['role'] {
   if (replica.isRemoved) return 'removed'
   return replica.failure === undefined ? ROLE_NAMES[replica.core.raft.role] : 'fatal'
 }
 
-function peersOf({ replica, peers, stateSender }: GroupComponents): PeerStatus[] {
+function peersOf({ replica, peers, stateSender }: StatusSources): PeerStatus[] {
   const { tracker } = replica.core.raft
   return tracker.ids
     .filter(id => id !== replica.membership.self)

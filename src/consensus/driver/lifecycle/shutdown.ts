@@ -1,8 +1,23 @@
 import { type Clock, withTimeout } from '../../../kernel/index.js'
 import { GroupFailedError, OutcomeUnknownError, shuttingDownError } from '../errors.js'
-import type { Group } from '../group/group.js'
+import type { Replica } from '../group/replica.js'
+import type { Leadership } from '../leadership/leadership.js'
 import type { LogWriter } from '../log/log-writer.js'
+import type { CommitGate } from '../members/commit-gate.js'
+import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { Timing } from '../timing.js'
+
+export interface ClosingGroup {
+  readonly id: number
+  readonly components: {
+    readonly replica: Pick<Replica, 'failure' | 'waitUntil'>
+    readonly gate: Pick<CommitGate, 'commitsLocally'>
+    readonly pending: Pick<PendingProposals, 'count' | 'rejectWaiting' | 'rejectInLog'>
+    readonly leadership: Pick<Leadership, 'transferToAnyVoter'>
+  }
+  readonly isBusy: boolean
+  readonly close: (error: GroupFailedError) => void
+}
 
 export interface ShutdownDeps {
   readonly writer: Pick<LogWriter, 'refusal'>
@@ -15,7 +30,7 @@ export interface ShutdownDeps {
  * the new leader's name.
  */
 export async function transferAllLeaderships(
-  groups: readonly Group[],
+  groups: readonly ClosingGroup[],
   { clock, timing }: ShutdownDeps
 ): Promise<void> {
   const handovers = Promise.all(groups.map(group => group.components.leadership.transferToAnyVoter()))
@@ -23,7 +38,10 @@ export async function transferAllLeaderships(
 }
 
 /** Waits for the pending proposals to complete, rejects any that remain, and closes the groups. */
-export async function drainAndCloseGroups(groups: readonly Group[], deps: ShutdownDeps): Promise<void> {
+export async function drainAndCloseGroups(
+  groups: readonly ClosingGroup[],
+  deps: ShutdownDeps
+): Promise<void> {
   await Promise.all(groups.map(group => drain(group, deps)))
   for (const group of groups) {
     group.components.pending.rejectWaiting(() => shuttingDownError(group.id))
@@ -39,7 +57,7 @@ export async function drainAndCloseGroups(groups: readonly Group[], deps: Shutdo
  * Waits up to `closeTimeoutMs` for pending work. A member that commits by itself keeps waiting unless its disk is full, because no other
  * node can finish its work. A member that depends on an active backup gives up at the timeout, because the backup may never return.
  */
-async function drain(group: Group, { writer, timing }: ShutdownDeps): Promise<void> {
+async function drain(group: ClosingGroup, { writer, timing }: ShutdownDeps): Promise<void> {
   const { replica, pending, gate } = group.components
   const isSettled = () => replica.failure !== undefined || (pending.count === 0 && !group.isBusy)
   const isAlone = () => gate.commitsLocally && writer.refusal === undefined

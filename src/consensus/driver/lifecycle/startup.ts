@@ -1,7 +1,32 @@
 import type { LogStorage } from '../../../storage/index.js'
 import { Role } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
-import type { Group } from '../group/group.js'
+import type { Replica } from '../group/replica.js'
+import type { Appender } from '../log/appender.js'
+import type { CommitGate } from '../members/commit-gate.js'
+
+export interface StartingGroup {
+  readonly id: number
+  readonly components: {
+    readonly replica: Pick<
+      Replica,
+      | 'core'
+      | 'applied'
+      | 'isSoleVoter'
+      | 'membership'
+      | 'failure'
+      | 'fork'
+      | 'isRunning'
+      | 'withCore'
+      | 'wake'
+      | 'watch'
+    >
+    readonly gate: Pick<CommitGate, 'commitsLocally'>
+    readonly appender: Pick<Appender, 'writeBootstrapEntries'>
+  }
+  readonly isBusy: boolean
+  readonly isStuck: boolean
+}
 
 /**
  * Starts a group, and resolves once all entries known to be committed are applied.
@@ -11,7 +36,7 @@ import type { Group } from '../group/group.js'
  * has other voters to serve clients, a full disk does not delay startup. With `needsDurableCommit`, the log is still replayed first.
  */
 export function startGroup(
-  group: Group,
+  group: StartingGroup,
   log: Pick<LogStorage, 'lastIndex'>,
   { needsDurableCommit }: Pick<StateMachine, 'needsDurableCommit'>
 ): Promise<void> {

@@ -1,10 +1,22 @@
-import type { Group } from '../group/group.js'
-import { LeaderBalancer } from '../leadership/leader-balancer.js'
+import { type BalancedGroup, LeaderBalancer } from '../leadership/leader-balancer.js'
+import type { Leadership } from '../leadership/leadership.js'
 import type { DiskWatchdog } from '../log/disk-watchdog.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
 import type { NodeLiveness } from './node-liveness.js'
+import type { Quiescence } from './quiescence.js'
+
+export interface SupervisedGroup {
+  readonly id: number
+  readonly components: BalancedGroup & {
+    readonly quiescence: Pick<Quiescence, 'isQuiescent' | 'update'>
+    readonly leadership: Pick<Leadership, 'transferIfQuorumRemains'>
+  }
+  tick(nowMs: number): void
+  runMaintenance(nowMs: number): void
+  proposePurgeFloor(): void
+}
 
 export interface SupervisorDeps {
   readonly watchdog: Pick<DiskWatchdog, 'check'>
@@ -28,7 +40,7 @@ export class Supervisor {
   #nextFloorMs = 0
 
   constructor(
-    private readonly groups: ReadonlyMap<number, Group>,
+    private readonly groups: ReadonlyMap<number, SupervisedGroup>,
     private readonly deps: SupervisorDeps
   ) {
     const { maxElectionMs, heartbeatMs } = deps.timing
