@@ -41,7 +41,7 @@ export class ClusterReader implements NodeService {
     return new Map([[administration.node, own], ...responses])
   }
 
-  /** Reads a page of events, from the leader if this node does not store the context. Throws AXONIQ-1302 if the context is unknown. */
+  /** Reads a page of events. If this node does not store the context, reads from the leader. Throws AXONIQ-1302 for an unknown context. */
   async events(request: PageRequest): Promise<EventPage> {
     const { administration, eventStore } = this.sources
     const { context } = request

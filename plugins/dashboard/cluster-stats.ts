@@ -6,7 +6,7 @@ import { sumConnections, sumHandlers } from './sums.js'
 /** The combined stats of all nodes that responded, before they are filtered by a user's permissions. */
 export interface ClusterStats {
   readonly byNode: ReadonlyMap<string, NodeStats>
-  /** For each context, the replica with the most events. */
+  /** For each context, the stats of the replica that has the most events. */
   readonly stores: ReadonlyMap<string, StoreStats>
   readonly clients: readonly Client[]
   readonly connections: readonly Connection[]
@@ -50,7 +50,7 @@ export function combineStats(
   }
 }
 
-/** Returns the position of the first event that the slowest segment has not handled, or undefined if no segment is claimed. */
+/** Returns the position of the next event that the slowest segment must handle, or undefined if no segment is claimed. */
 export function nextPosition({ context, instances }: ProcessorStatus): EventPosition | undefined {
   const tokens = instances.flatMap(({ segments }) => segments.map(segment => segment.tokenPosition))
   if (tokens.length === 0) return undefined

@@ -12,7 +12,7 @@ const POLICY = [
   "frame-ancestors 'none'"
 ].join('; ')
 
-/** The two HTML documents: the shell that the dashboard script renders into, and the login form, which works without JavaScript. */
+/** The two HTML documents. The dashboard script renders into the first. The second is the login form, which works without JavaScript. */
 export const dashboardPages: BrowserPages = {
   policy: POLICY,
   start: () =>

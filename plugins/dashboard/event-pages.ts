@@ -3,7 +3,7 @@ import { readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
 const PREVIEW_BYTES = 160
-/** Maximum payload size in a page. It is small enough to fit into one peer message after Base64 encoding. */
+/** Maximum payload size in a page. With this limit, a page still fits into one peer message after Base64 encoding. */
 const PAYLOAD_BYTES_MAX = 2 * 1024 * 1024
 const BYTES_PER_READ = 1024 * 1024
 
@@ -14,13 +14,13 @@ export interface PageRequest {
   readonly aggregate: string | undefined
   /** The first token or sequence number. If both `from` and `sinceMs` are undefined, the page holds the newest events. */
   readonly from: number | undefined
-  /** Makes the page start at the first event with a timestamp at or after this time. Ignored for aggregates. */
+  /** If set, the page starts at the first event whose timestamp is at or after this time. Ignored for aggregates. */
   readonly sinceMs: number | undefined
   /** Maximum number of events. If 1, the event includes its metadata and up to 2 MiB of payload. Otherwise, payloads are only previews. */
   readonly count: number
 }
 
-/** Reads a page of events with their raw payloads. `/v1/events` and `/v1/search` return payloads as text, which mangles binary data. */
+/** Reads a page of events with raw payloads. `/v1/events` and `/v1/search` are unsuitable: their text payloads mangle binary data. */
 export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
   const { aggregate, count } = request
   if (aggregate !== undefined && store.feature(dcbFeature).isActive)
@@ -56,8 +56,8 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
 }
 
 /**
- * Reads a page of an aggregate in a DCB context. This scans the whole aggregate to find the page and the adjacent pages, because DCB
- * sequence numbers may have gaps and the index can only be read forward.
+ * Reads a page of an aggregate in a DCB context. DCB sequence numbers may have gaps, and the index can only be read forward. The whole
+ * aggregate is therefore scanned to locate the page and its neighbours.
  */
 async function readTaggedPage(
   store: ContextStore,

@@ -8,8 +8,8 @@ const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errors
 const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
 
 /**
- * Computes this node's share of the application stats. The shares of all nodes can be summed, because only the client's node counts an
- * instance, and only the sender's node counts a message.
+ * Computes this node's share of the application stats. Summing the shares of all nodes counts nothing twice: an instance is counted only by
+ * the node that it is connected to, and a message only by its sender's node.
  */
 export class MessageStats {
   readonly #rates: Rates
@@ -88,7 +88,7 @@ export class MessageStats {
   }
 }
 
-/** Returns a function that counts the messages queued on this node for a given name and handler stream. The stream may be remote. */
+/** Returns a function that counts this node's queued messages by handler stream and message name. The stream may be on another node. */
 function countWaitingMessages({ commands, queries }: Messaging): (stream: object, name: string) => number {
   const counts = new Map<object | undefined, Map<string, number>>()
   const count = (stream: object | undefined, name: string) => {

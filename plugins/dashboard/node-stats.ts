@@ -34,7 +34,7 @@ export interface NodeStats {
   readonly timestamps: readonly (EventPosition & { readonly timestampMs: number })[]
 }
 
-/** The services that the stats of a node are read from. */
+/** The services that supply a node's stats. */
 export interface StatsSources {
   readonly administration: Administration
   readonly messaging: Messaging

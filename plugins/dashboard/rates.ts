@@ -10,13 +10,13 @@ interface Sample {
   readonly perSecond?: number
 }
 
-/** Derives rates from counters at read time, which adds no overhead to the message path. A sample is garbage-collected with its counter. */
+/** Derives rates from counters when they are read, so the message path has no overhead. Each sample lives only as long as its counter. */
 export class Rates {
   readonly #samples = new WeakMap<object, Sample>()
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  /** Returns the moving average over about five seconds, or 0 on the first reading. `counter` is any object that identifies the counter. */
+  /** Returns the rate, averaged over about five seconds, or 0 on the first reading. `counter` is any object that identifies the counter. */
   perSecond(counter: object, count: number): number {
     const atMs = this.clock.monotonicMs()
     const last = this.#samples.get(counter)

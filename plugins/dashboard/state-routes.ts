@@ -13,7 +13,7 @@ import type { StatsCollector } from './stats-collector.js'
 import { buildUserState, type StateSources } from './user-state.js'
 
 const STREAMS_MAX = 100
-/** The stream ends after this many states. The browser then opens a new stream, which makes the server check its session again. */
+/** The stream ends after this many states. The browser then opens a new stream, so the server checks the user's session again. */
 const STATES_PER_STREAM = 60
 /** `X-Accel-Buffering` tells nginx to forward each event immediately. */
 const HEADERS = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' }
@@ -85,7 +85,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     return { headers: HEADERS, type: 'text/event-stream', body: this.#states(request) }
   }
 
-  /** Produces each state only when the connection can accept it, so a slow reader skips states and nothing queues up. */
+  /** Produces a state only when the connection can accept one. A slow reader therefore misses some states instead of building a backlog. */
   async *#states(request: StateRequest): AsyncGenerator<string> {
     for (let sent = 0; sent < STATES_PER_STREAM && !request.signal.aborted; sent++) {
       yield `data:${JSON.stringify(await this.#state(request))}\n\n`

@@ -19,7 +19,7 @@ export interface State {
   readonly node: string
   readonly isInitialised: boolean
   readonly isAdminNode: boolean
-  /** If this node is configured to join a cluster automatically, the reason why it has not joined yet. */
+  /** Why this node has not joined its cluster yet. Set only if the node is configured to join automatically. */
   readonly notJoined: string | undefined
   /** The name of the logged-in user, or undefined if access control is disabled. */
   readonly user: string | undefined
@@ -120,7 +120,7 @@ export interface ClientLocation {
   readonly node: string
 }
 
-/** The instances of one application that share a context and a node, with the stats of the messages that they send and handle. */
+/** The instances of one application in the same context and on the same node. Includes stats on the messages they send and handle. */
 export interface Connection extends ClientLocation {
   readonly instances: number
   readonly sentPerSecond: number
@@ -147,7 +147,7 @@ export interface Handler {
   readonly errors: number
   readonly perSecond: number
   readonly totalMs: number
-  /** The highest 99th-percentile latency among all pairs of sender and handler instance. */
+  /** The worst 99th-percentile latency between any sender and any handler instance. */
   readonly p99Ms: number
 }
 
@@ -171,7 +171,7 @@ export interface Processor {
   readonly segments: readonly Segment[]
   /** Number of events that the slowest segment has not handled. */
   readonly behindEvents: number | undefined
-  /** Age of the first event that the slowest segment has not handled. */
+  /** Age of the next event that the slowest segment must handle. */
   readonly behindMs: number | undefined
 }
 

@@ -5,7 +5,7 @@ import type { EventPosition, NodeStats } from './node-stats.js'
 /** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
 export const COLLECTION_INTERVAL_MS = 1000
 const PROCESSORS_WAIT_MS = 300
-/** Maximum number of timestamp lookups per round; each costs the leader one read. Further processors report lag in events, not in time. */
+/** Maximum number of timestamp lookups per round. Each costs the leader one read. Processors beyond this limit show no time lag. */
 const POSITIONS_MAX = 200
 
 export interface StatsCollectorDeps {
@@ -37,7 +37,7 @@ export class StatsCollector {
     return this.#round
   }
 
-  /** Resolves when the current round expires. Streams wait for this, because with separate timers their stats could be a round older. */
+  /** Resolves when the current round expires. All streams wait for this. A stream with its own timer could lag one round behind. */
   roundExpired(): Promise<void> {
     return this.#roundExpired
   }
@@ -50,8 +50,8 @@ export class StatsCollector {
   }
 
   /**
-   * Returns the current processor list, or the previous list after a short timeout. Listing takes seconds if a node hangs, and must not
-   * delay the health report.
+   * Returns the current processor list, or the previous list after a short timeout. Listing processors takes seconds if a node hangs, and
+   * the health report must not wait that long.
    */
   async #newestProcessors(): Promise<readonly ListedProcessor[]> {
     const { processors, clock } = this.deps

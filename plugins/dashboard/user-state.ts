@@ -88,7 +88,7 @@ function contextState(
   }
 }
 
-/** Returns the transformations and the progress of each responding node. Uses the leader's list if available, else any node's list. */
+/** Returns a context's transformations and each responding node's progress. The list comes from the leader, or else from any node. */
 function transformationsOf(
   context: string,
   leader: string | null,

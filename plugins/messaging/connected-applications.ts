@@ -7,7 +7,7 @@ import {
 import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
 
-/** Implements `GetConnectedApplicationsByContext`. All other `ApplicationAdminService` rpcs are about registered applications. */
+/** Implements `GetConnectedApplicationsByContext`, the only `ApplicationAdminService` rpc that is not about registered applications. */
 export function connectedApplicationsService(messaging: Messaging): GrpcService {
   return {
     methods: [

@@ -45,7 +45,7 @@ export function serveHandler<S extends HandlerStream>(
       case FIELDS.subscribe: {
         const subscription = protocol.decodeSubscription(request)
         stream.subscribe(subscription)
-        // A repeated command subscription replaces the previous subscription, whereas a repeated query subscription adds a result name.
+        // Subscribing to a command again replaces the earlier subscription. Subscribing to a query again adds a result name.
         if (stream.kind === 'command') retained.replace(subscription.name, request)
         else retained.add(subscription.name, request)
         return true

@@ -2,7 +2,7 @@ import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 import { encodeMessage, ServerError, wrapMessage } from '../../src/wire/index.js'
 
-/** The server stops reading from a client once the client has left this many acks unread. */
+/** The server stops reading from a client when this many acks are waiting for the client to read them. */
 const UNREAD_ACKS_MAX = 1000
 
 /** Acknowledges the instructions on one stream as received, failed or unsupported. Instructions without an id are not acknowledged. */
@@ -26,7 +26,7 @@ export class InstructionAcks {
     this.#send(instructionId, { errorCode: 'AXONIQ-1002', message: 'Unsupported instruction', details })
   }
 
-  /** Sends the error to the client, so that the client does not rely on a registration that failed. */
+  /** Acknowledges an instruction with an error, so that the client does not rely on a failed registration. */
   failed(instructionId: string, reason: unknown): void {
     const errorCode = reason instanceof ServerError ? reason.code : 'AXONIQ-0001'
     const message = reason instanceof Error ? reason.message : String(reason)

@@ -5,10 +5,10 @@ import { decodeMessage, MalformedMessageError, ServerError, scanEnvelope } from 
 import { InstructionAcks } from './instruction-acks.js'
 import { RetainedInstructions } from './retained-instructions.js'
 
-/** Maximum number of warnings per stream. It prevents a client from filling the disk with log lines by sending invalid messages. */
+/** Maximum number of warnings logged per stream. Without this limit, a client could fill the disk by sending invalid messages. */
 const WARNINGS_MAX = 10
 
-/** The object in `src/messaging` that represents a client's stream. */
+/** The server-side state of a client's stream. It is implemented in `src/messaging`. */
 export interface ClientStream {
   readonly clientId: string
   resume(): void

@@ -33,7 +33,10 @@ export function interceptQuery(query: Buffer, call: StreamCall, intercept?: Inte
   }
 }
 
-/** Wraps a subscriber's call to intercept its requests. A rejected request throws, which ends the call and cancels the subscription. */
+/**
+ * Wraps a subscriber's call so that its requests pass through the interceptors. If an interceptor rejects a request, the wrapper throws.
+ * That ends the call and cancels the subscription.
+ */
 export function interceptSubscription(
   subscription: Required<StreamListener>,
   call: StreamCall,

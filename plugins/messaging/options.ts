@@ -58,7 +58,7 @@ export function messagingOptions(settings: Settings): MessagingOptions {
   }
 }
 
-/** Returns the node-wide limit on commands or queries in progress. A configured value of 0 derives the limit from the heap size. */
+/** Returns the node-wide limit on commands or queries in progress. If the setting is 0, the limit is derived from the heap size. */
 function inProgressMax(configured: number): number {
   if (configured > 0) return configured
   const byMemory = Math.floor((IN_PROGRESS_PER_GIBIBYTE * getHeapStatistics().heap_size_limit) / GIBIBYTE)

@@ -1,7 +1,7 @@
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
-/** Returns the metrics for client and segment balancing, and for messages that are waiting for another node or a reconnecting handler. */
+/** Returns metrics on the balancing of clients and segments, and on messages that await another node or a reconnecting handler. */
 export function peerMetrics(messaging: Messaging): MetricsSource {
   const { balancer, commands, peers, processorBalancer, queries } = messaging
   return {

@@ -58,8 +58,8 @@ export function queryService(
 }
 
 /**
- * Reads the client id that the Java connector has sent with every call since 2026. With older connectors, a query has a client id only if
- * the application sets it.
+ * Reads the client id from the call's metadata. Java connectors released since 2026 send it with every call. With older connectors, a query
+ * has a client id only if the application sets one.
  */
 function clientIdOf({ metadata }: StreamCall): string {
   return metadata.get('axoniq-clientid') ?? ''

@@ -4,21 +4,21 @@ import type { StreamCall } from '../../src/wire/grpc/index.js'
 const DECODED_FACTOR = 4
 const ENTRY_BYTES = 128
 
-/** Charges the memory that a stream's registrations hold to the memory budget of the connection, until the stream ends. */
+/** Charges the memory used by a stream's registrations to the connection's memory budget. The charge lasts until the stream ends. */
 export class RetainedInstructions {
   readonly #byName = new Map<string, number>()
   #identityBytes = 0
 
   constructor(private readonly call: Pick<StreamCall, 'occupy'>) {}
 
-  /** Accounts for the client's names or tags, which the server retains. Only the largest instruction that carries them is counted. */
+  /** Charges for an instruction that carries the client's names or tags. Only the largest such instruction is counted. */
   identify({ length }: Buffer): void {
     if (length <= this.#identityBytes) return
     this.call.occupy?.((length - this.#identityBytes) * DECODED_FACTOR)
     this.#identityBytes = length
   }
 
-  /** Accounts for an instruction that registers `name`, in addition to earlier instructions for that name. */
+  /** Charges for an instruction that registers `name`. Earlier charges for that name remain. */
   add(name: string, instruction: Buffer): void {
     const bytes = ENTRY_BYTES + instruction.length * DECODED_FACTOR
     this.identify(instruction)

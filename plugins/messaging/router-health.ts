@@ -3,7 +3,7 @@ import type { MessageKind, MessageRouter } from '../../src/messaging/index.js'
 
 const WAITING_KEYS = { command: 'waitingCommands', query: 'waitingQueries' }
 
-/** Returns the `command` or `query` component of /actuator/health. It reports WARN if messages are queued for a handler with no permits. */
+/** Returns the `command` or `query` component of /actuator/health. It reports WARN if a handler has queued messages and no permits. */
 export function routerHealth(kind: MessageKind, router: MessageRouter): HealthCheck {
   return {
     name: kind,

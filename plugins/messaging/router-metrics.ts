@@ -29,7 +29,7 @@ const QUERY_TERMS: Terms = {
   heldHelp: 'Size of the queries and subscription queries in progress'
 }
 
-/** Returns the command metrics, under the names that Axon Server uses since 2023.2 and optionally under its legacy names too. */
+/** Returns the command metrics under the names that Axon Server has used since 2023.2. `withLegacyNames` adds the older names. */
 export function commandMetrics(commands: CommandRouter, withLegacyNames: boolean): MetricsSource {
   return {
     *measurements() {

@@ -6,8 +6,8 @@ import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
 const IDLE_MS = { first: 1000, later: 15_000 }
 
 /**
- * Returns a response that streams server-sent events. An error before the first chunk sets the HTTP status. A later error is sent as an
- * `error` event.
+ * Returns a response that streams server-sent events. If an error occurs before the first chunk, it determines the HTTP status. Later
+ * errors are sent as `error` events.
  */
 export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpResponse<never> {
   return {

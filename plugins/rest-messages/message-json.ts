@@ -22,16 +22,16 @@ import {
 import { REST_CLIENT } from './methods.js'
 import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
-/** A message parsed by `parseExact`. Its metadata keeps large integers exact, whereas `JSON.parse` would round them. */
+/** A message parsed by `parseExact`. Large integers in its metadata are exact, whereas `JSON.parse` would round them. */
 export interface ExactMessage {
   readonly metaData?: object
 }
 
-/** The field number of `meta_data`. `event` applies to events, and `message` to commands, queries and their responses. */
+/** Field numbers of `meta_data`. Use `event` for events, and `message` for commands, queries and their responses. */
 const META_DATA = { event: 7, message: 5 }
 const QUERY_TIMEOUT_MS = 15_000
 
-/** Parses a validated body again, turning each integer that fits into 64 bits into a `bigint`. Rejects conflicting duplicate keys. */
+/** Reparses a validated body so that integers of up to 64 bits become `bigint`s. Rejects duplicate keys whose values differ. */
 export function parseExact<Body = ExactMessage>(text: string): Body {
   try {
     return parse(text, null, number => {

@@ -1,6 +1,6 @@
 import type { Static, TSchema } from '@sinclair/typebox'
 
-/** The read-only TypeScript type of a schema's values. A plain JSON Schema gives `unknown`. */
+/** The read-only TypeScript type of the values that match a schema. For a plain JSON Schema, the type is `unknown`. */
 export type Infer<Schema> = Schema extends TSchema ? DeepReadonly<Static<Schema>, undefined> : unknown
 
 /** The type of a request body with this schema. Like `Infer`, but optional members may also be `null`. */

@@ -67,7 +67,7 @@ export class Admission {
     if (this.#isClosed && !this.isNeeded(clientId, metaData)) throw nodeStoppingError()
   }
 
-  /** Returns true if work that started before the shutdown needs this message. */
+  /** Returns true if this message is needed to complete work that started before the shutdown. */
   isNeeded(clientId: string, metaData: () => MetaDataText): boolean {
     return this.#work?.needs(clientId, metaData) === true
   }

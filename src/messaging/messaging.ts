@@ -134,7 +134,7 @@ export class Messaging {
     this.served.follow(peers)
   }
 
-  /** Asks a client on any node to reconnect, in one context or in all contexts. Returns false if no responding node has the client. */
+  /** Asks a client to reconnect, in one context or in all. Searches every node, and returns false if no responding node has the client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
     const isLocal = this.platform.requestReconnect(clientId, reason, context)
     const isRemote = (await this.peers?.clients.requestReconnect(clientId, reason, context)) === true
@@ -170,7 +170,7 @@ export class Messaging {
     this.peers?.stop()
   }
 
-  /** Moves the clients of contexts that this node no longer serves to other nodes. */
+  /** Moves clients to other nodes if this node no longer serves their context. */
   #moveUnservedClients(): void {
     for (const { clientId, context } of this.clients.all()) {
       if (this.served.serves(context) || this.clients.isMoving(clientId)) continue

@@ -19,7 +19,7 @@ const TIMEOUT_WARNING =
 const POLL_INTERVAL_MS = 20
 /** Grace period for streaming queries. It is short, because a streaming query may never end and its caller can send it again. */
 const STREAMING_GRACE_MS = 1000
-/** Fraction of the drain timeout that is reserved for moving clients to other nodes. Meanwhile, this node still accepts all messages. */
+/** Fraction of the drain timeout that is reserved for moving clients to other nodes. During this phase, all messages are accepted. */
 const HANDOVER_FRACTION = 0.8
 /**
  * How long the node keeps accepting messages after its last client has left. Another node may have directed a client here just before
@@ -28,11 +28,10 @@ const HANDOVER_FRACTION = 0.8
 const LINGER_MS = 500
 
 /**
- * Drains a node before shutdown, so that no response is lost. Resolves when the node may stop, at the latest after `timeoutMs`.
+ * Drains a node before shutdown, so that no response is lost. Resolves when the node may stop, or after `timeoutMs` at the latest.
  *
- * If there are other nodes, the clients first move to those nodes. Meanwhile, messages are still accepted but are routed to remote
- * handlers. Then the node completes the work in progress, and accepts only the messages needed for that work. A standalone node starts with
- * this second step.
+ * Draining has two phases. First, the clients move to other nodes; messages are still accepted, but are routed to remote handlers. Second,
+ * the node completes the work in progress and accepts only the messages needed for that work. A standalone node skips the first phase.
  */
 export function drainNode(messaging: DrainingNode, deps: DrainDeps, timeoutMs: number): Promise<void> {
   return new Promise(resolve => new NodeDrain(messaging, deps, timeoutMs, resolve).start())
@@ -101,8 +100,8 @@ class NodeDrain {
   }
 
   /**
-   * Asks idle clients to reconnect. Busy clients are skipped, because the Java connector closes its connection within five seconds of the
-   * request.
+   * Asks idle clients to reconnect. Busy clients are skipped, because the request would interrupt their work: the Java connector closes its
+   * connection within five seconds.
    */
   #requestReconnects(): void {
     const { clients, platform } = this.node

@@ -3,17 +3,18 @@ import type { InFlightWork } from './admission.js'
 import type { CommandRouter } from './command/command-router.js'
 import type { QueryRouter } from './query/query-router.js'
 
-/** Metadata keys under which Axon Framework stores the id of the causing message, or of the first message in the chain. */
+/** Metadata keys in which Axon Framework records a message's origin: the id of its direct cause, or of the first message in the chain. */
 const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
 
 /**
- * Tracks the work in progress on a stopping node, and decides which new messages are needed to finish it. A handler may have to send its
- * own commands and queries before it can respond. A message is needed if its metadata refers to a message in progress, or if its sender is
- * still handling a message from before the shutdown. The second rule excludes later messages, or a client that handles its own messages
- * would never finish.
+ * Tracks the work in progress on a stopping node, and decides which new messages are needed to finish that work. A handler may have to send
+ * its own commands and queries before it can respond. A new message is needed in either of two cases:
+ * - Its metadata refers to a message in progress.
+ * - Its sender is still handling a message from before the shutdown. Later messages do not count. Otherwise a client that handles its own
+ *   messages would never finish.
  */
 export class WorkInProgress implements InFlightWork {
-  /** Ids of the clients that are handling a message, or are waiting for the response to a message sent before the shutdown. */
+  /** Ids of the busy clients. A client is busy if it is handling a message, or is awaiting a response to one sent before the shutdown. */
   busy: ReadonlySet<string> = new Set()
   /** Number of streaming queries that have received a response. These queries may never end. */
   streams = 0

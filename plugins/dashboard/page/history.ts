@@ -10,7 +10,7 @@ export interface Application {
   /** Empty if the application has disconnected. */
   readonly connections: Connection[]
   readonly seenMs: number
-  /** For a disconnected application, its former nodes that have stopped reporting stats. The application may still be connected there. */
+  /** The nodes that the application was last connected to and that no longer report stats. It may still be connected to them. */
   readonly silentNodes?: readonly string[]
 }
 
@@ -22,7 +22,7 @@ export interface Sample {
   readonly errors: number
 }
 
-/** The connected applications, and the applications that disconnected recently while this dashboard was open. Sorted by name. */
+/** The connected applications, sorted by name. Also includes any that disconnected recently while this dashboard was open. */
 export const applications = signal<readonly Application[]>([])
 export const samples = signal<readonly Sample[]>([])
 

@@ -4,7 +4,7 @@ import { recordHistory } from './history.js'
 import { fetchJson, readServerEvents } from './server.js'
 
 const POLL_MS = 5000
-/** How long to wait for data. A hung node or a buffering proxy leaves a stream open but silent. */
+/** How long to wait for data. A stream can stay open without delivering anything if the node hangs or a proxy buffers it. */
 const SILENCE_MS_MAX = 5000
 
 /** The latest state, or undefined until the first state arrives. */

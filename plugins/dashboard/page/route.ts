@@ -2,7 +2,7 @@ import { signal } from '@preact/signals'
 
 export type Parameters = Readonly<Record<string, string | number | undefined>>
 
-/** View names from Axon Server's dashboard, so that existing bookmarks keep working. */
+/** Maps the view names of Axon Server's dashboard to ours, so that existing bookmarks keep working. */
 const ALIASES = new Map([
   ['', 'overview'],
   ['query', 'search'],

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 
 const CALL_TIMEOUT_MS = 60_000
 
-/** A template tag that URL-encodes each value, so names may contain slashes and spaces. Use relative URLs, which work behind a proxy. */
+/** A template tag that URL-encodes each value, so names may contain slashes and spaces. URLs must be relative to work behind a proxy. */
 export function url(strings: TemplateStringsArray, ...values: readonly (string | number)[]): string {
   return String.raw({ raw: strings }, ...values.map(encodeURIComponent))
 }

@@ -17,7 +17,7 @@ const LIST = { method: 'GET', operation: 'AUTHENTICATED', group: 'Clients' } as 
 const CLIENTS = clusterWideResponse('One entry per client and context', Type.Array(ClientJson))
 const StreamIds = Type.Dictionary(Type.String(), { examples: [{ '1@shop.4e3b': '1@shop.default' }] })
 
-/** Returns the routes that list the clients connected to any node, and ask them to reconnect. */
+/** Returns the routes for listing the clients of all nodes and for asking a client to reconnect. */
 export function clientRoutes(messaging: Messaging): HttpRoute[] {
   const { activity } = messaging
   return [

@@ -21,7 +21,7 @@ export interface ListScope {
   readonly contexts?: string | undefined
 }
 
-/** Returns a filter for the rows in the requested contexts, limited to those that the caller may see. */
+/** Returns a filter that keeps a row only if its context was requested and the caller may see that context. */
 export function inScope({
   rights,
   contexts = ''

@@ -204,7 +204,7 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
   ]
 }
 
-/** Counts the handled messages by message name and handler. Each sender's node has its own counts, so these are summed. */
+/** Counts the handled messages by message name and handler. A message is counted on its sender's node, so all nodes' counts are summed. */
 async function countHandled(activity: Messaging['activity'], kind: MessageKind, rights: CallRights) {
   const [handlers, handled] = await Promise.all([
     kind === 'command' ? activity.list('commandHandlers') : activity.list('queryHandlers'),

@@ -44,7 +44,7 @@ export class ClusterActivity {
     })
   }
 
-  /** Merges this node's rows (`own`) with the rows that `method` returns on every other node that serves clients. */
+  /** Calls `method` on every other node that serves clients, and merges the returned rows with this node's rows (`own`). */
   async gather<Request, Row>(options: {
     readonly method: RpcMethod<Request, readonly Row[]>
     readonly request: NoInfer<Request>
@@ -69,7 +69,7 @@ export class ClusterActivity {
   }
 }
 
-/** Returns the rpc methods that serve this node's lists to `ClusterActivity` on other nodes. */
+/** Returns the rpc methods through which other nodes request this node's lists; see `ClusterActivity`. */
 export function activityMethods(sources: ActivitySources): UnaryMethod[] {
   return Object.entries(NODE_ACTIVITY).map(([list, read]) => rpcHandler(listRpc(list), () => read(sources)))
 }

@@ -27,7 +27,7 @@ export const LEGACY_ACTIVITY: {
   ) => ActivityRows[List][] | Promise<ActivityRows[List][]>
 } = { clients: reconstructClients, commandHandlers: listCommandHandlers, queryHandlers: listQueryHandlers }
 
-/** Lists an old node's clients. A client without handlers or event processors is known only from a count, so it gets a placeholder name. */
+/** Lists an old node's clients. A client without handlers or event processors appears only in the client counts, so its id is made up. */
 async function reconstructClients(
   { commands, queries, loads, remoteClients }: LegacySources,
   node: string

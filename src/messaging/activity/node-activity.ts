@@ -24,7 +24,7 @@ interface ListedHandler extends ListedStream {
   readonly waiting?: number
 }
 
-/** The count and total latency of the messages that one handler has processed, for a single message name. */
+/** The number of messages with one name that a handler has processed, and their total latency. */
 export interface HandlerStats {
   readonly context: string
   readonly name: string
@@ -35,7 +35,7 @@ export interface HandlerStats {
 
 /**
  * The row type of each list that a node reports. Nodes exchange rows as JSON, so members may be added but never renamed. Rows from
- * different nodes never overlap: only the client's node lists a stream, and only the caller's node counts a message.
+ * different nodes never overlap: a stream is listed only by its client's node, and a message is counted only by its caller's node.
  */
 export interface ActivityRows {
   clients: ListedClient

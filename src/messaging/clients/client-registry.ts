@@ -22,7 +22,7 @@ export interface ClientListener {
   clientDisconnected?(client: ConnectedClient, reason: string): void
 }
 
-/** How long a client is considered to be moving after a reconnect request. The Java connector takes up to five seconds to disconnect. */
+/** How long a client counts as moving after it is asked to reconnect. The Java connector takes up to five seconds to disconnect. */
 const MOVE_TIMEOUT_MS = 10_000
 const NO_TAGS: ReadonlyMap<string, string> = new Map()
 const NO_CLIENTS: ReadonlySet<ConnectedClient> = new Set()
@@ -34,7 +34,7 @@ export class ClientRegistry {
   readonly #clients = new Map<ConnectedClient, number>()
   /** Clients by context and client id, each set in connection order. */
   readonly #byContext = new Map<string, Map<string, Set<ConnectedClient>>>()
-  /** Number of local clients and remote handlers that have tags, by context. */
+  /** For each context, the number of tagged local clients plus the number of tagged remote handlers. */
   readonly #tagged = new Map<string, number>()
   /** Maps the id of each moving client to the monotonic time of the reconnect request. */
   readonly #moving = new Map<string, number>()
@@ -153,7 +153,7 @@ export class ClientRegistry {
   }
 }
 
-/** Returns the server's id for one stream of a client. The client id alone is ambiguous, because old and new streams share it. */
+/** Returns the server's id for a client stream. The client id is not enough, because a client's old and new streams share that id. */
 export function clientStreamId(clientId: string, uuid: string): string {
   return `${clientId}.${uuid}`
 }

@@ -57,7 +57,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     if (this.#recall(pending)) this.#remove(pending)
   }
 
-  /** Forwards a `CommandResponse` to its caller. Any stream may send it, because a reconnecting client has an old and a new stream. */
+  /** Forwards a `CommandResponse` to the caller. A response is accepted from any stream, because a reconnecting client has two streams. */
   responded(from: Pick<CommandHandler, 'streamId'>, response: Buffer): void {
     const { clock, log, stats } = this.shared
     const { requestIdentifier, isError } = scanResponse(response)
@@ -80,7 +80,9 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     if (!pending.isAbandoned) caller(response)
   }
 
-  /** Reroutes a `Command` that `node` has sent back because the selected handler left before the command was delivered. */
+  /**
+   * Reroutes a `Command` that `node` has sent back. A node does this when the selected handler goes away before it receives the command.
+   */
   returned(node: string, command: Buffer): void {
     const pending = this.pending.get(scanCommand(command).messageIdentifier)
     if (pending === undefined || pending.handler?.node !== node) return
@@ -162,7 +164,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return true
   }
 
-  /** Selects a handler, or holds the command until an expected handler registers. Returns false if the command has failed instead. */
+  /** Selects a handler, or holds the command until an expected handler registers. If neither is possible, fails it and returns false. */
   #route(pending: PendingCommand): boolean {
     const { head, command } = pending
     const handler = this.routes.select(head, command)
@@ -185,7 +187,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return outcome !== 'rejected' || this.#fail(pending, queueFull(pending.head.name, handler))
   }
 
-  /** Reroutes a command whose handler has left. If the command came from another node, it is sent back so that node can reroute it. */
+  /** Reroutes a command whose handler has gone away. A command that another node forwarded is sent back to that node for rerouting. */
   #reroute(pending: PendingCommand): void {
     if (typeof pending.caller !== 'function') {
       if (this.#remove(pending) && !pending.isAbandoned) pending.caller.returned(pending)
@@ -204,7 +206,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return isDelivered ? handler.cancel(pending) : handler.queue.remove(pending)
   }
 
-  /** Fails a command that has no handler. A stopping node uses AXONIQ-4003 instead of AXONIQ-4000, which clients do not retry. */
+  /** Fails a command that has no handler. Clients do not retry after AXONIQ-4000, so a stopping node responds with AXONIQ-4003. */
   #failUnhandled(pending: PendingCommand): false {
     const { name } = pending.head
     if (!this.shared.admission.isClosed)

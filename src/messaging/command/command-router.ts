@@ -4,7 +4,7 @@ import { CommandContext } from './command-context.js'
 import type { CommandHandlerStream } from './command-handler-stream.js'
 import type { CommandHandler, CommandReply, PendingCommand } from './pending-command.js'
 
-/** Forwards each command to one handler, and the response to the caller. Both are sent unchanged. `CommandContext` does the routing. */
+/** Forwards each command to one handler and returns the response to the caller, changing neither. `CommandContext` does the routing. */
 export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerStream, CommandContext> {
   constructor(options: RouterOptions, deps: RouterDeps) {
     super(new RouterState('command', options, deps))

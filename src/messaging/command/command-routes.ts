@@ -48,7 +48,7 @@ export class CommandRoutes {
     return wasLast
   }
 
-  /** Returns the retired local handler of a command. A retired handler is out of the route, but can still process the command. */
+  /** Returns the retired local handler for a command. `select` no longer returns that handler, but it can still process the command. */
   retired(command: string): CommandHandler | undefined {
     return this.#retired.get(command)
   }

@@ -19,7 +19,7 @@ export type CommandReply = (response: Buffer) => void
 export interface RemoteCommandCaller {
   responded(response: Buffer): void
   failed(pending: PendingCommand, failure: Failure): void
-  /** Called if the handler left before the command was delivered. */
+  /** Called if the handler went away before it received the command. */
   returned(pending: PendingCommand): void
 }
 

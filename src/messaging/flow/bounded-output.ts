@@ -1,6 +1,6 @@
 import type { OutboundStream } from './outbound-stream.js'
 
-/** Tracks the unsent bytes of a stream against a limit, because the transport itself buffers without bound. */
+/** Checks a stream's unsent bytes against a limit. This is necessary because the transport buffers without bound. */
 export class BoundedOutput<Out extends Pick<OutboundStream, 'write' | 'unsentBytes'> = OutboundStream> {
   #hasBackpressure = false
   /** Bytes written since backpressure started. A fallback for transports that do not report their unsent bytes. */

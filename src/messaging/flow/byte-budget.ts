@@ -1,8 +1,8 @@
 const SMALL_BYTES = 16 * 1024
-/** Fraction of the budget that large messages may use. The rest is reserved for small messages, because most applications rely on them. */
+/** Fraction of the budget that large messages may use. The rest is reserved for small messages, which most applications depend on. */
 const LARGE_FRACTION = 0.75
 
-/** Limits the total size of the commands, or of the queries, in progress on this node. A count limit alone would not bound memory. */
+/** Limits the total size of one kind of message (commands or queries) in progress on this node. A count limit would not bound memory. */
 export class ByteBudget {
   readonly #byHolder = new Map<object, number>()
   #bytes = 0
@@ -20,7 +20,7 @@ export class ByteBudget {
     )
   }
 
-  /** Charges `bytes` to `holder`, in addition to any earlier charges, until `release`. */
+  /** Charges `bytes` to `holder`. Charges accumulate until `release` is called for that holder. */
   hold(holder: object, bytes: number): void {
     this.#byHolder.set(holder, (this.#byHolder.get(holder) ?? 0) + bytes)
     this.#bytes += bytes

@@ -15,9 +15,9 @@ export interface PermitQueueOptions<T> {
 }
 
 /**
- * Permit-based flow control for one handler stream. Each item costs one permit. Without permits, items are queued by descending priority,
- * FIFO within a priority. Items are also queued during backpressure: unlike items in the transport's buffer, queued items can be counted
- * and removed.
+ * Permit-based flow control for one handler stream. Each item costs one permit. When no permits are left, items are queued by descending
+ * priority, FIFO within a priority. Items are also queued during backpressure, because they could not be counted or removed once they are
+ * in the transport's buffer.
  */
 export class PermitQueue<T> {
   readonly #waiting = new PriorityFifo<T>()
@@ -106,7 +106,7 @@ export class PermitQueue<T> {
     return this.#permits > 0 && !this.#hasBackpressure
   }
 
-  /** Sends queued items. `send` may re-enter `offer` or `addPermits`, so only the outermost call runs this loop, to preserve the order. */
+  /** Sends queued items. `send` may call `offer` or `addPermits` re-entrantly. To preserve order, only the outermost call sends items. */
   #deliverWaiting(): void {
     if (this.#isDelivering) return
     this.#isDelivering = true

@@ -8,7 +8,7 @@ export interface MessageTimer {
   readonly source: string
   readonly target: string
   count: number
-  /** Number of messages, out of `count`, to which the handler responded with an error. */
+  /** Number of messages to which the handler responded with an error. These are included in `count`. */
   errors: number
   totalMs: number
   /** Recent latencies, for percentiles and the maximum. */
@@ -16,7 +16,7 @@ export interface MessageTimer {
 }
 
 const TIMERS_MAX = 10_000
-/** Timers with longer keys are not recorded. This bounds memory, because callers choose the names and a timer outlives its messages. */
+/** Maximum length of a timer's key. It bounds memory, because callers choose the message names and a timer outlives its messages. */
 const KEY_CHARACTERS_MAX = 2048
 
 /**

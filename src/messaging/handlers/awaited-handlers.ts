@@ -1,10 +1,10 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 
-/** How long to expect a departed handler to register again. The Java connector takes up to five seconds to close its old connection. */
+/** How long a reconnecting handler has to register again. The Java connector takes up to five seconds to close its old connection. */
 const EXPECTED_MS = 10_000
 /** Maximum time that one message waits for its handler. */
 const WAIT_MS = 5_000
-/** Maximum number of waiting commands, and of waiting queries, per context. */
+/** Maximum number of waiting messages per context. Commands and queries are counted separately. */
 const WAITING_MAX = 10_000
 const NAMES_MAX = 100_000
 
@@ -19,7 +19,7 @@ interface Waiting<T> {
  * a rolling restart would otherwise lose these messages.
  */
 export class AwaitedHandlers<T> {
-  /** Maps each message name to the monotonic deadline for its handler to register again. Entries are in the order the handlers left. */
+  /** Maps each message name to the monotonic deadline by which its handler must register again. Ordered by when the handlers went away. */
   readonly #expected = new Map<string, number>()
   readonly #waiting = new Map<T, Waiting<T>>()
   #discoveries = 0
@@ -35,7 +35,7 @@ export class AwaitedHandlers<T> {
     return this.#waiting.size
   }
 
-  /** Records that the last handler for a name has left and is expected to return within `remainingMs`. Never shortens a deadline. */
+  /** Records that message `name` has lost its last handler, which should return within `remainingMs`. Never shortens a deadline. */
   expect(name: string, remainingMs = EXPECTED_MS): void {
     const untilMs = Math.max(this.#expected.get(name) ?? 0, this.clock.monotonicMs() + remainingMs)
     this.#expected.delete(name)
@@ -43,14 +43,14 @@ export class AwaitedHandlers<T> {
     if (this.#expected.size < NAMES_MAX) this.#expected.set(name, untilMs)
   }
 
-  /** Returns the names whose handlers are still expected to return. */
+  /** Returns the message names for which a handler is still expected to register again. */
   *expected(): Iterable<{ name: string; remainingMs: number }> {
     const nowMs = this.clock.monotonicMs()
     for (const [name, untilMs] of this.#expected)
       if (untilMs > nowMs) yield { name, remainingMs: untilMs - nowMs }
   }
 
-  /** Records that another node has not reported its handlers yet. Until the matching `endDiscovery`, messages of any name may be held. */
+  /** Records that another node has not reported its handlers yet. Any message may be held until the matching call to `endDiscovery`. */
   startDiscovery(): void {
     this.#discoveries++
   }
@@ -60,7 +60,7 @@ export class AwaitedHandlers<T> {
     if (this.#discoveries === 0) this.#release(({ name }) => !this.#isExpected(name))
   }
 
-  /** Returns true if a handler is expected for the name and fewer than `WAITING_MAX` items are waiting. */
+  /** Returns true if a handler is expected for message `name` and fewer than `WAITING_MAX` items are waiting. */
   canHold(name: string): boolean {
     if (this.#isClosed) return false
     if (this.#discoveries === 0 && (this.#expected.size === 0 || !this.#isExpected(name))) return false
@@ -83,7 +83,7 @@ export class AwaitedHandlers<T> {
     return this.#waiting.delete(item)
   }
 
-  /** Retries the items that were waiting for a handler of this name. */
+  /** Retries the items that were waiting for a handler to register for message `name`. */
   handlerRegistered(name: string): void {
     if (this.#expected.size === 0 && this.#waiting.size === 0) return
     this.#expected.delete(name)

@@ -4,7 +4,7 @@ const DEFAULT_LOAD_FACTOR = 100
 
 export type MessageKind = 'command' | 'query'
 
-/** A request to handle the commands or queries of one name. Sent to other nodes as JSON, so its members must not be renamed. */
+/** A client's request to handle a named command or query. It is sent to other nodes as JSON, so its members must not be renamed. */
 export interface RegistrationRequest {
   readonly name: string
   /** Commands only: the handler's weight on the hash ring. Defaults to 100 if absent or 0. */
@@ -13,7 +13,7 @@ export interface RegistrationRequest {
   readonly resultName?: string
 }
 
-/** Records that one stream handles the commands or queries of one name. */
+/** Records that a stream handles a named command or query. */
 export interface HandlerRegistration {
   readonly kind: MessageKind
   readonly context: string
@@ -28,7 +28,7 @@ export interface HandlerRegistration {
   readonly resultName: string
 }
 
-/** Receives registration changes, in order. A changed load factor is reported by adding the registration again. */
+/** Receives registration changes in order. When a load factor changes, the registration is reported as added again. */
 export interface HandlerListener {
   handlerAdded(registration: HandlerRegistration): void
   handlerRemoved(registration: HandlerRegistration): void
@@ -82,7 +82,7 @@ export abstract class Handler {
     return this.byName.has(name)
   }
 
-  /** Adds or replaces the registration for a name. A query has a single registration, even if it has several result names. */
+  /** Adds or replaces the registration for a message name. A query has a single registration, even if it has several result names. */
   register({ name, loadFactor, resultName = '' }: RegistrationRequest): void {
     const registration: HandlerRegistration = {
       kind: this.kind,
@@ -98,7 +98,7 @@ export abstract class Handler {
     this.owner.subscribed(this, registration)
   }
 
-  /** Removes the registration for a name, if there is one. */
+  /** Removes the registration for a message name, if there is one. */
   unsubscribe(name: string): void {
     const registration = this.byName.get(name)
     if (registration === undefined) return

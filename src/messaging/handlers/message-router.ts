@@ -74,7 +74,7 @@ export abstract class MessageRouter<
     return this.byName.get(context)?.registrations() ?? []
   }
 
-  /** Prepares for shutdown: local handlers receive only messages needed to finish the work in progress. Other nodes handle the rest. */
+  /** Prepares for shutdown. From now on, local handlers receive only messages that in-flight work needs. Other nodes handle the rest. */
   retireHandlers(): void {
     for (const { streams, routes, awaited } of this.contexts()) {
       for (const stream of streams) {

@@ -13,7 +13,7 @@ export class MessageStats {
   handlerErrors = 0
   /** Number of responses that arrived when their request was no longer in progress. */
   lateResponses = 0
-  /** Number of commands that were rerouted because their handler left before delivery. Not counted for queries. */
+  /** Number of commands that were rerouted because their handler went away before receiving them. Not counted for queries. */
   rerouted = 0
 
   constructor(private readonly clock: Clock) {}

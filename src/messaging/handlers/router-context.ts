@@ -4,7 +4,7 @@ import type { Handler, HandlerRegistration, MessageKind } from './handler.js'
 import type { HandlerStream, StreamOwner } from './handler-stream.js'
 import type { RouterState } from './router-state.js'
 
-/** Observes the local handlers of a context, in order to offer them to another node. */
+/** Observes the local handlers of a context, so that they can be advertised to another node. */
 export interface HandlerObserver {
   subscribed?(stream: Handler, registration: HandlerRegistration): void
   unsubscribed?(stream: Handler, registration: HandlerRegistration): void
@@ -60,7 +60,7 @@ export abstract class RouterContext<
   }
 
   unsubscribed(handler: H, registration: HandlerRegistration): void {
-    // Notify other nodes first. Otherwise they would select this handler again when its undelivered messages are sent back to them.
+    // Notify other nodes first. Otherwise a node that gets an undelivered message back could select the same handler again.
     if (handler.node === undefined)
       for (const observer of this.observers) observer.unsubscribed?.(handler, registration)
     const wasLast = this.routes.remove(registration.name, handler)

@@ -31,7 +31,7 @@ export interface RouterDeps {
   readonly admission: Admission
 }
 
-/** The state that all contexts of one router share: its dependencies, its statistics, and the messages counted against its limits. */
+/** The state shared by all contexts of one router: dependencies, statistics, and the usage that counts against the router's limits. */
 export class RouterState<Options extends RouterOptions = RouterOptions> implements RouterDeps {
   readonly clock: Clock
   readonly log: Logger

@@ -41,7 +41,7 @@ export class HandlerLinks {
     deps.served.onChange(() => this.#reconcile())
   }
 
-  /** Returns, for each outbound link, the number of messages that are queued because the node or the connection is slow. */
+  /** Returns the queue length of each outbound link. Messages are queued when the peer or the connection is slow. */
   queues(): Iterable<{ context: string; node: string; waiting: number }> {
     return this.#remote.values()
   }
@@ -87,7 +87,7 @@ export class HandlerLinks {
     for (const remote of [...this.#remote.values()]) remote.close('this node is stopping')
   }
 
-  /** Opens and closes outbound links to match the nodes that the cluster reports. */
+  /** Opens and closes outbound links so that they match the cluster's current list of nodes. */
   #reconcile(): void {
     if (this.#retry.isStopped) return
     this.#retryQueue.releaseProbes()
@@ -121,8 +121,8 @@ export class HandlerLinks {
   }
 
   /**
-   * Starts waiting for a node to report its handlers, even before the node is connected. Until then, a message without a known handler is
-   * held, because its handler may be on that node.
+   * Starts waiting for a node to report its handlers, even if the node is not connected yet. Until the report arrives, messages without a
+   * known handler are held, because their handler may be on that node.
    */
   #startDiscovery(context: string, node: string): void {
     const key = linkKey(context, node)

@@ -48,7 +48,7 @@ export class InboundLink implements StreamListener, ClientListener {
     clients.addListener(this)
     this.#commandPermits.start()
     this.#queryPermits.start()
-    // Report the handlers that are expected to return. A newly started peer did not see them leave, so it would not hold their messages.
+    // Report the handlers that are reconnecting. A newly started peer does not know about them, so it would not hold their messages.
     for (const { kind, awaited } of [commands.context(call.context), queries.context(call.context)]) {
       for (const expected of awaited.expected())
         this.#output.sendJson<ExpectedJson>(RECORD_KINDS.expected, 0, { kind, ...expected })

@@ -11,7 +11,7 @@ export const RECORD_KINDS = {
   added: 2,
   /** A registration was removed. Body: `RemovalJson`. */
   removed: 3,
-  /** The stream has closed. Each message that was sent to the stream still gets an outcome or is sent back. Body: the reason. */
+  /** The stream has closed. Its unfinished messages are still completed, failed or sent back. Body: the reason. */
   handlerClosed: 4,
   /** All existing handlers have been reported. */
   ready: 5,
@@ -35,9 +35,12 @@ export const RECORD_KINDS = {
   subscriptionResponse: 14,
   /** The node has ended a subscription query. Body: `FailureJson`. */
   subscriptionEnded: 15,
-  /** The node is about to stop. It has reported all its registrations as removed and will report no new registrations. */
+  /** The node is about to stop. It has already sent `removed` for every registration, and will send no more `added` records. */
   withdrawn: 16,
-  /** The last handler for a name left before the link opened, and is expected to return. Precedes `ready`. Body: `ExpectedJson`. */
+  /**
+   * A command or query has no handler: its last one disconnected before the link opened and is expected to reconnect. Sent before `ready`.
+   * Body: `ExpectedJson`.
+   */
   expected: 17,
   // Kinds from 32 up are sent by the node that uses the handlers.
   /** Body: a `Command`. */
@@ -87,14 +90,14 @@ export interface FailureJson {
   readonly id: string
   readonly code: string
   readonly message: string
-  /** Queries only: whether the failure ends the query for all its handlers, rather than for one handler. */
+  /** Queries only. If true, the whole query fails. Otherwise the failure applies to only one handler. */
   readonly isRefused?: boolean
 }
 
 /** One decoded message on a link; see `RECORD_KINDS`. */
 export interface LinkRecord {
   readonly kind: number
-  /** The number of the handler stream on this link, or 0 if the record does not refer to one. */
+  /** The number that identifies the handler stream on this link, or 0 if the record is not about a stream. */
   readonly handler: number
   readonly body: Buffer
 }
@@ -120,7 +123,7 @@ export function parseJsonBody<T>({ body }: LinkRecord): T {
   return JSON.parse(body.toString('utf8')) as T
 }
 
-/** Parses the body of a failure record. An error code that this release does not know becomes AXONIQ-0001. */
+/** Parses the body of a failure record. Error codes unknown to this release are mapped to AXONIQ-0001. */
 export function parseFailure(record: LinkRecord): FailureJson & Failure {
   const failure = parseJsonBody<FailureJson>(record)
   return { ...failure, code: isErrorCode(failure.code) ? failure.code : 'AXONIQ-0001' }

@@ -16,7 +16,7 @@ export class LinkRetryQueue {
     return this.#byNode.get(node)?.has(context) === true
   }
 
-  /** Removes the `PROBES_MAX` oldest links of each node from the queue, so that they are retried. */
+  /** Dequeues the `PROBES_MAX` oldest links of each node, which allows those links to be retried. */
   releaseProbes(): void {
     for (const [node, contexts] of this.#byNode) {
       for (const context of [...contexts].slice(0, PROBES_MAX)) contexts.delete(context)

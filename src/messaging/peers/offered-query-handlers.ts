@@ -31,13 +31,13 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
     return this.context.active.now()
   }
 
-  /** Processes a `QueryProviderInbound` for the stream with this number. Returns true if the message cost the other node a permit. */
+  /** Processes a `QueryProviderInbound` for the stream with this number. Returns true if the other node spent a permit on the message. */
   receive(number: number, message: Buffer): boolean {
     const { field, start, end } = scanEnvelope(message, FIELDS.instructionId)
     const body = message.subarray(start, end)
     const stream = this.streams.find(number)
     if (!(stream instanceof QueryHandlerStream)) {
-      // The stream has already closed. Send a query back to the other node, and drop any other message.
+      // The stream has already closed. If the message is a query, send it back to the other node. Otherwise drop it.
       if (field === FIELDS.query)
         this.streams.output.sendText(
           RECORD_KINDS.queryReturned,

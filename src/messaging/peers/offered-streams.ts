@@ -3,7 +3,7 @@ import type { HandlerObserver } from '../handlers/router-context.js'
 import { type HandlerJson, RECORD_KINDS, type RemovalJson } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
-/** Reports the local handler streams and their registrations to another node, and numbers the streams for use in link records. */
+/** Reports local handler streams and their registrations to another node. Each stream gets a number that identifies it in link records. */
 export class OfferedStreams implements HandlerObserver {
   readonly #numbers = new Map<Handler, number>()
   readonly #streams = new Map<number, Handler>()

@@ -6,9 +6,9 @@ export interface PeerOptions {
   /** Flow control for the commands that another node sends to local handlers. */
   readonly commandPermits: PermitGrantOptions
   readonly queryPermits: PermitGrantOptions
-  /** Maximum number of commands, and of queries, queued for one link; see `PermitQueue`. */
+  /** Maximum number of messages queued for one link. Commands and queries are counted separately; see `PermitQueue`. */
   readonly waitingMax: number
-  /** Number of unsent bytes on a link at which subscription queries are terminated. */
+  /** Subscription queries are terminated when their link has this many unsent bytes. */
   readonly unsentBytesMax: number
   /** Delay before this node first polls the other nodes for their client counts. */
   readonly loadDelayMs: number

@@ -4,14 +4,14 @@ import { encodeRecord, type RecordKind } from './link-records.js'
 
 const EMPTY = Buffer.alloc(0)
 /**
- * Number of unsent bytes at which query responses are rejected, as a multiple of `unsentBytesMax`. The connection is closed at twice
+ * Query responses are rejected when the unsent bytes reach this multiple of `unsentBytesMax`. The connection is closed at twice
  * `unsentBytesMax`, so this factor leaves headroom for command responses.
  */
 const RESPONSES_FACTOR = 1.5
 
 /** Writes records to a link, and tracks its unsent bytes. */
 export class RecordOutput extends BoundedOutput<Pick<OutboundStream, 'write'>> {
-  /** Whether too many bytes are unsent to accept more query responses. Subscription query messages use a lower limit; see `isFull`. */
+  /** Whether the link is too congested to accept query responses. Subscription query messages have a lower limit; see `isFull`. */
   get isFullOfResponses(): boolean {
     return this.exceeds(RESPONSES_FACTOR)
   }

@@ -12,7 +12,7 @@ export interface RemoteQueryCaller {
   /** Forwards a `QueryResponse`. Returns false, without sending it, if the link has too many unsent bytes. */
   responded(handler: QueryHandler, response: Buffer): boolean
   completed(handler: QueryHandler, queryId: string): void
-  /** Called if the handler left before the query was delivered. */
+  /** Called if the handler went away before it received the query. */
   returned(handler: QueryHandler, queryId: string): void
   /** Reports a failure. If `isRefused` is set, the query ends for all its handlers, not only for `handler`. */
   failed(handler: QueryHandler, queryId: string, failure: Failure, isRefused: boolean): void
@@ -93,15 +93,16 @@ export class RemoteCallerQuery extends RunningQuery {
     this.#endIfFinished()
   }
 
-  /** Fails a target on a congested link. Its responses could overflow the connection that all traffic between the nodes shares. */
+  /** Fails a target because the link is congested. More responses could overflow the connection, which carries all traffic to that node. */
   #failCongested(target: HandlerTarget): void {
     target.cancel()
     this.targetFailed(target, linkCongested(this.head))
   }
 
   /**
-   * Finds the unfinished target of a handler. A handler without a target is matched by client id, because a reconnecting client may respond
-   * on its other stream. A handler with a finished target gets no such fallback, because separate applications can share a client id.
+   * Finds a handler's unfinished target. If the handler has no target, the lookup falls back to the client id, because a reconnecting
+   * client may respond on its other stream. There is no fallback if the handler's target has finished, because separate applications can
+   * share a client id.
    */
   #targetOf(handler: QueryHandler): HandlerTarget | undefined {
     const own = this.targets.findLast(target => target.handler === handler)

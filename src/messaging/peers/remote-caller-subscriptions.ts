@@ -21,7 +21,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   forward(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''
     if (!this.#announced.has(id) && this.subscriptions.isInUse(id)) {
-      // Another subscription query already uses this id. Forward nothing, because the handler would apply the request to that query.
+      // Another subscription query already uses this id. Do not forward the request, because the handler would apply it to the other query.
       const reason = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       if (request?.$case === 'subscribe') this.#reportEnded(id, 'AXONIQ-5007', reason)
       return

@@ -7,7 +7,7 @@ import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handl
 /** Command responses from another node do not identify their handler stream. */
 const UNKNOWN_STREAM = { streamId: '' }
 
-/** Sends commands to the handlers on another node, and processes the link records about those commands and handlers. */
+/** Sends commands to the handlers on another node, and processes the link records that come back. */
 export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler> {
   readonly queue: PermitQueue<PendingCommand>
 

@@ -14,7 +14,7 @@ import type { RecordOutput } from './record-output.js'
 export interface RemoteLink {
   readonly node: string
   readonly output: RecordOutput
-  /** Maximum number of commands, and of queries, that may be queued for the node; see `PermitQueue`. */
+  /** Maximum number of messages queued for the node. Commands and queries are counted separately; see `PermitQueue`. */
   readonly waitingMax: number
   close(reason: string): void
 }

@@ -5,7 +5,7 @@ import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/quer
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
 
-/** Sends queries to the handlers on another node, and processes the link records about those queries and handlers. */
+/** Sends queries to the handlers on another node, and processes the link records that come back. */
 export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
   readonly queue: PermitQueue<QueuedInstruction>
 
@@ -17,7 +17,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.queue = new PermitQueue<QueuedInstruction>({
       waitingMax: link.waitingMax,
       isObsolete: instruction => instruction.isObsolete(),
-      // Losing a cancellation would leak its query on the other node. These instructions are bounded: at most one per delivered query.
+      // If a cancellation were lost, the query would leak on the other node. Each delivered query queues at most one such instruction.
       isIndispensable: instruction => !(instruction instanceof HandlerTarget),
       send: instruction => this.#send(instruction)
     })
@@ -85,7 +85,9 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.context.subscriptions.handlerClosed(handler, reason)
   }
 
-  /** Removes the closed handlers that have no queries in flight. Until then, the other node still sends records with their numbers. */
+  /**
+   * Removes closed handlers once they have no queries in flight. While a query is in flight, link records may still refer to its handler.
+   */
   #pruneClosed(): void {
     for (const [number, { isClosed, tasks }] of this.handlers) {
       if (isClosed && tasks.size === 0) this.handlers.delete(number)

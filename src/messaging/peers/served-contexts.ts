@@ -13,7 +13,7 @@ export interface ClientNode {
   readonly tags: Readonly<Record<string, string>>
 }
 
-/** The cluster's view of which nodes serve clients, as messaging needs it. */
+/** The interface through which the cluster tells messaging which nodes serve clients. */
 export interface MessagingPeers {
   /** Returns every context of the cluster with the nodes that serve its clients, possibly including this node. */
   contexts(): ReadonlyMap<string, readonly ClientNode[]>

@@ -4,7 +4,7 @@ export interface NodeCandidate {
   readonly tags: Readonly<Record<string, string>>
   /** Number of clients of the context that are connected to the node. */
   clients: number
-  /** Number of `clients` that are instances of the same component as the client being assigned. */
+  /** How many of the node's `clients` belong to the same component as the client that is being assigned. */
   readonly sameComponent: number
 }
 

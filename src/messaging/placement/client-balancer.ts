@@ -22,7 +22,7 @@ export interface ClientBalancerDeps extends Pick<Components, 'clock' | 'clients'
   readonly moves: ClientMover
 }
 
-/** Fraction of a node's excess clients that is moved in one round. The excess is measured against the average client count. */
+/** Fraction of a node's excess clients to move in one round. The excess is the number of clients above the average per node. */
 const SURPLUS_FRACTION = 1 / 4
 
 /** Periodically moves some local clients to nodes that have fewer clients or match their tags better. */

@@ -24,8 +24,8 @@ export class ClientPlacement {
   }
 
   /**
-   * Returns the node that a client should connect to, or undefined if this node is not in a cluster and so accepts every client itself.
-   * Throws AXONIQ-1302 if the context does not exist, and AXONIQ-1400 if no node is available.
+   * Returns the node that a client should connect to. Returns undefined on a standalone node, which accepts every client itself. Throws
+   * AXONIQ-1302 if the context does not exist, and AXONIQ-1400 if no node is available.
    */
   assignNode(
     context: string,

@@ -19,7 +19,7 @@ export interface NodeLoad {
 
 /** The rpc that returns a node's client counts. */
 export const LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
-/** How long a redirected client is added to the load of its target node. After this time, the target's own report includes the client. */
+/** How long a redirected client counts toward the load of its target node. After that, the target's own report includes the client. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
 

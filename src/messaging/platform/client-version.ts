@@ -13,7 +13,10 @@ export function supportsInstructionResults(version: string): boolean {
   return matchesAny(version, RESULT_VERSIONS)
 }
 
-/** Returns whether a version meets any requirement. A requirement's last number is a minimum; its other numbers must match exactly. */
+/**
+ * Returns whether a version meets any of the requirements. Only the last number of a requirement is a minimum: 4.2.1 matches 4.2.5 but not
+ * 4.3.0.
+ */
 function matchesAny(version: string, requirements: readonly string[]): boolean {
   const actual = parse(version)
   if (actual === undefined) return false

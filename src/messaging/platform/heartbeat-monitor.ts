@@ -50,7 +50,7 @@ export class HeartbeatMonitor {
     }
   }
 
-  /** Detects timed-out clients. A check that runs late is skipped, because this process was stalled and may have unread heartbeats. */
+  /** Detects timed-out clients. Skips the check if the timer fired late: this process was stalled, so heartbeats may still be unread. */
   #check(): void {
     const nowMs = this.clock.monotonicMs()
     const isLate =

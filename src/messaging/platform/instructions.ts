@@ -90,7 +90,10 @@ export class Instructions {
     this.#recordResponse(instructionId, target, success ? 'success' : toServerError(target, error))
   }
 
-  /** Processes an ack. For older clients, the ack is final. Newer clients also send a result, so only a failure ack matters. */
+  /**
+   * Processes an ack. An older client's ack completes the instruction. A newer client also sends a result, so its ack matters only if it
+   * reports a failure.
+   */
   ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
     if (!success) this.#recordResponse(instructionId, target, toServerError(target, error))
     else if (!supportsInstructionResults(target.version))

@@ -90,8 +90,8 @@ export class Platform {
   }
 
   /**
-   * Disconnects a client whose heartbeat has timed out, including its handler streams. If the client has already reconnected, its handler
-   * streams stay open, because they may belong to the new connection. The old streams end when their connection closes.
+   * Closes the platform stream and the handler streams of a client whose heartbeat has timed out. If the client has already reconnected,
+   * the handler streams stay open, because they may belong to the new connection. The old streams then end when their connection closes.
    */
   #heartbeatTimedOut(session: ClientSession): void {
     const { client } = session

@@ -24,7 +24,7 @@ export interface RemoteProcessors {
   ): Promise<InstructionOutcome>
 }
 
-/** Name of the strategy that spreads segments evenly across clients, as far as their threads allow. */
+/** Name of the strategy that spreads segments evenly across clients, limited by each client's number of threads. */
 export const THREAD_NUMBER = 'threadNumber'
 
 /** The load-balancing strategies that the admin APIs list. */
@@ -164,7 +164,7 @@ export class EventProcessors {
     return (await Promise.all(results)).includes('accepted') ? 'accepted' : 'success'
   }
 
-  /** Returns the status of an event processor. Throws if any node did not respond, because that node's clients may own segments. */
+  /** Returns the status of an event processor. Throws if a node did not respond, because clients on that node may have claimed segments. */
   async #get(processor: ProcessorIdentity): Promise<ProcessorStatus> {
     const { statuses, silent } = await this.gather()
     if (silent.length > 0) {

@@ -8,7 +8,7 @@ import { planSegmentMoves } from './thread-number-balance.js'
 /** The set of event processors that are balanced automatically. It is stored in the cluster metadata. */
 export interface BalancingPlan {
   includes(processor: ProcessorIdentity): boolean
-  /** Returns the event processors that this node is responsible for balancing. Each is assigned to exactly one node. */
+  /** Returns the event processors that this node must balance. Each event processor is assigned to exactly one node. */
   assignedToThisNode(): readonly ProcessorIdentity[]
   set(processor: ProcessorIdentity, isBalanced: boolean): Promise<void>
 }
@@ -26,9 +26,9 @@ interface Imbalance {
 }
 
 /**
- * Keeps the segments of event processors evenly spread across their clients. Moving a segment interrupts it for several seconds, so an
- * imbalance must persist for two rounds before the balancer acts. If the same imbalance remains after an attempt, for example because a
- * client cannot claim segments, the balancer backs off exponentially.
+ * Keeps the segments of event processors evenly spread across their clients. Moving a segment interrupts its processing for several
+ * seconds, so the balancer acts only on an imbalance that persists for two rounds. An attempt may leave the imbalance unchanged, for
+ * example because a client cannot claim segments. The balancer then backs off exponentially.
  */
 export class ProcessorBalancer {
   readonly stats = { attempts: 0, failures: 0 }

@@ -51,7 +51,7 @@ export function claimedSegments({ instances }: ProcessorStatus): ClaimedSegment[
     .sort((one, other) => one.segmentId - other.segmentId)
 }
 
-/** Returns warnings about unresponsive nodes, segments that are claimed twice, and unclaimed segments. */
+/** Returns a warning for unresponsive nodes, for segments with two owners, and for unclaimed segments. */
 export function processorWarnings(status: ProcessorStatus): ProcessorWarning[] {
   const owners = groupBy(claimedSegments(status), ({ segmentId }) => segmentId)
   const warnings = status.silentNodes.map<ProcessorWarning>(node => ({

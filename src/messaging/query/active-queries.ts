@@ -19,7 +19,7 @@ import type { QueryRoutes } from './query-routes.js'
 import type { RunningQuery } from './running-query.js'
 import type { SharedQueryState } from './shared-query-state.js'
 
-/** Dispatches the queries of one context, and tracks those in progress by message id. */
+/** Dispatches the queries of one context. Queries in progress are tracked by message id. */
 export class ActiveQueries implements QueryOwner {
   readonly #queries = new Map<string, RunningQuery>()
 
@@ -79,7 +79,7 @@ export class ActiveQueries implements QueryOwner {
     this.#queries.get(requestId)?.complete(stream)
   }
 
-  /** Reroutes a query whose remote handler left before delivery. */
+  /** Reroutes a query whose remote handler went away before receiving it. */
   returned(handler: QueryHandler, requestId: string): void {
     const query = this.#queries.get(requestId)
     if (query instanceof ActiveQuery) query.returned(handler)

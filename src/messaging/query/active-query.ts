@@ -19,7 +19,7 @@ export interface QueryOwner {
   failed(code: ErrorCode): void
   /** Selects another instance of the same component, if there is one. */
   substitute(query: ActiveQuery, registration: QueryRegistration): QueryRegistration | undefined
-  /** Routes the query again, after all selected handlers have left before delivery. */
+  /** Routes the query again. Called when all selected handlers went away before receiving the query. */
   retry(query: ActiveQuery, isLate: false): void
   /** Called once, when the query has ended. */
   ended(query: ActiveQuery): void
@@ -43,7 +43,7 @@ export class ActiveQuery extends RunningQuery {
   #hasSource = false
   /** The latest error response from a handler. The caller receives it only if no successful response follows. */
   #deferredError: Buffer | undefined
-  /** Number of forwarded responses for which the handlers have not been granted new permits yet. */
+  /** Number of permits owed to the handlers. Each forwarded response adds one, and `#grantMore` pays them out in batches. */
   #forwarded = 0
   #isEnded = false
 
@@ -155,7 +155,7 @@ export class ActiveQuery extends RunningQuery {
     if (!target.offer()) this.reject(queueFull(this.head.query, target.handler))
   }
 
-  /** Returns whether to forward a handler's response. A streaming query keeps the first handler that succeeds and cancels the rest. */
+  /** Returns whether to forward a handler's response. A streaming query uses the first handler that succeeds, and cancels the others. */
   #isFromSource(stream: QueryHandler, isError: boolean): boolean {
     const target = this.#targetOf(stream)
     if (target === undefined || target.isFinished) return false

@@ -9,8 +9,8 @@ const REQUEST_ID_FIELD = 1
 const QUERY_REFERENCE_FIELD = 1
 
 /**
- * The priority of cancellations and flow control instructions, which go ahead of everything else in the queue. An instruction cannot
- * overtake its own query, because it is queued only after that query has been sent.
+ * The priority of cancellations and flow control instructions. They are sent before everything else in the queue. An instruction still
+ * cannot overtake the query that it refers to, because it is queued only after that query has been sent.
  */
 export const INSTRUCTION_PRIORITY = Number.POSITIVE_INFINITY
 
@@ -19,7 +19,7 @@ export const INITIAL_PERMITS = 32
 /** Each time this many responses have been forwarded, the handler is granted the same number of new permits. */
 export const RENEWAL_PERMITS = 24
 
-/** Encodes the `QueryProviderInbound` that delivers a query to a handler, with the timeout set to the remaining time. */
+/** Encodes the `QueryProviderInbound` that delivers a query to a handler. The query's timeout is replaced by the time that remains. */
 export function encodeQueryForHandler(
   request: Buffer,
   remainingMs: number,
@@ -50,7 +50,7 @@ export class CancelInstruction implements QueuedInstruction {
   sent(): void {}
 }
 
-/** Allows a handler to send more responses. Permits granted while this instruction is queued are merged into it. */
+/** Allows a handler to send more responses. While this instruction waits in the queue, further grants are added to it. */
 export class FlowControlInstruction implements QueuedInstruction {
   isWaiting = false
   permits = 0

@@ -8,7 +8,7 @@ export interface HandlerSelector {
 
 /** One in this many queries is assigned round-robin. Otherwise the latency of a slow instance would never be measured again. */
 const MEASURE_EVERY = 20
-/** Instances within this margin of the lowest expected latency are considered equally fast and are used round-robin. */
+/** Instances count as equally fast if their expected latency is within this margin of the lowest. They are then selected round-robin. */
 const SLACK_FACTOR = 1.25
 const SLACK_MS = 1
 

@@ -12,7 +12,7 @@ export interface TargetQuery {
   toMessage(): Buffer
   targetExpired(target: HandlerTarget): void
   targetLost(target: HandlerTarget, reason: string): void
-  /** Called if the handler left before the query was delivered. */
+  /** Called if the handler went away before it received the query. */
   targetReturned(target: HandlerTarget): void
   /** Called if the handler's queue is too full to accept a flow control instruction. */
   targetOverrun(target: HandlerTarget): void
@@ -20,7 +20,7 @@ export interface TargetQuery {
 
 type TargetState = 'waiting' | 'delivered' | 'finished'
 
-/** Tracks one query at one handler, from the time the query is queued until the handler has completed it. */
+/** Tracks the progress of one query at one handler. It exists from when the query is queued until the handler completes the query. */
 export class HandlerTarget implements QueuedInstruction, HandlerTask {
   /** Whether the handler has responded with an error. */
   hasFailed = false

@@ -58,7 +58,7 @@ export class QueryContext
     return new QueryHandlerStream(this, out, this.shared.options)
   }
 
-  /** Adds a handler to the routing table, and announces the active subscription queries of that name to it. */
+  /** Adds a handler to the routing table, and sends it the active subscription queries that have the registered query name. */
   protected addRoute(handler: QueryHandler, registration: HandlerRegistration): void {
     const { name, resultName } = registration
     if (!this.routes.add(name, resultName, handler)) return

@@ -43,7 +43,7 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     if (!this.isClosed) this.owner.subscriptions.respond(this, response)
   }
 
-  /** Sends a message about a subscription query, or terminates the stream with AXONIQ-1900 if `unsentBytesMax` is reached. */
+  /** Sends a message about a subscription query. If the stream has reached `unsentBytesMax`, terminates it with AXONIQ-1900 instead. */
   write(message: Buffer): void {
     if (this.isClosed) return
     if (this.#output.isFull) this.#terminateStalled()

@@ -13,7 +13,7 @@ export interface QueryHandler extends Handler {
   write(message: Buffer): void
 }
 
-/** A message to a query handler that costs one permit and waits in the handler's queue. */
+/** A message that is queued for a query handler. Sending it costs one permit. */
 export interface QueuedInstruction {
   readonly handler: QueryHandler
   /** Called just before sending. Returns true to drop the instruction instead. */
@@ -29,7 +29,7 @@ export interface HandlerTask {
   readonly registration: { readonly query: string }
   /** Whether the query has yet to be delivered to the handler. */
   readonly isWaiting: boolean
-  /** Hands the query back for rerouting, because the handler left before the query was delivered. */
+  /** Hands the query back for rerouting, because the handler went away before receiving it. */
   returned(): void
   /** Fails the task because the connection to the handler was lost. */
   handlerLost(reason: string): void

@@ -17,7 +17,7 @@ export class QueryRegistration {
     readonly stream: QueryHandler
   ) {}
 
-  /** Records a result type name. The names are only for display, so names beyond `RESULT_NAMES_MAX` are ignored. */
+  /** Records a result type name. At most `RESULT_NAMES_MAX` names are stored, which is harmless because they are only displayed. */
   addResultName(resultName: string): void {
     if (this.resultNames.size < RESULT_NAMES_MAX) this.resultNames.add(resultName)
   }

@@ -15,7 +15,7 @@ interface QueryComponent {
 export class QueryRoutes {
   /** Components by query name and component name. */
   readonly #queries = new Map<string, Map<string, QueryComponent>>()
-  /** Local handlers of a stopping node, by query and component name. They receive only queries needed to finish the work in progress. */
+  /** Local handlers of a stopping node, by query name and component name. They receive only the queries that in-flight work needs. */
   readonly #retired = new Map<string, Map<string, QueryRegistration>>()
 
   constructor(
@@ -63,7 +63,7 @@ export class QueryRoutes {
     return wasLast
   }
 
-  /** Returns the retired local handlers of a query. Retired handlers are out of the route, but can still process the query. */
+  /** Returns the retired local handlers for a query. `select` no longer returns them, but they can still process the query. */
   retired(query: string): QueryRegistration[] {
     return [...(this.#retired.get(query)?.values() ?? [])]
   }

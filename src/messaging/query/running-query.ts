@@ -8,7 +8,7 @@ import type { QueryHandler } from './query-handler.js'
 /** A query that its handlers have not completed yet. It comes from a local caller (`ActiveQuery`) or another node (`RemoteCallerQuery`). */
 export abstract class RunningQuery implements TargetQuery {
   readonly receivedAtMs: number
-  /** Whether this is a streaming query that has selected its only source: the first handler to respond successfully. */
+  /** Whether this streaming query has chosen the handler that supplies its responses. It chooses the first one to respond successfully. */
   abstract readonly hasSource: boolean
   protected targets: readonly HandlerTarget[] = []
   readonly #expiresAtMs: number
@@ -43,7 +43,7 @@ export abstract class RunningQuery implements TargetQuery {
     for (const { handler, isFinished } of this.targets) if (!isFinished) yield handler.clientId
   }
 
-  /** Cancels the targets to which the query could not be delivered before its deadline. */
+  /** Cancels the targets that are still queued after the query's delivery deadline. */
   expireWaiting(): void {
     for (const target of this.targets) {
       if (!target.isWaiting || !this.isExpired()) continue

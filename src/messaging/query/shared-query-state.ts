@@ -6,12 +6,12 @@ import { emptySubscriptionCounts } from '../subscription/subscription-stats.js'
 export interface QueryOptions extends RouterOptions {
   /** How long a query may wait in a handler's queue if its request sets no timeout. */
   readonly waitMs: number
-  /** Number of unsent bytes on one stream at which the server terminates the stream. */
+  /** The server terminates a stream that has this many unsent bytes. */
   readonly unsentBytesMax: number
   /** Maximum number of subscription queries in progress on this node. */
   readonly subscriptionsMax: number
   readonly selector: 'round-robin' | 'metrics'
-  /** Number of queries that every instance must have completed before the `metrics` selector considers their latency. */
+  /** The `metrics` selector ignores latency until every instance has completed this many queries. */
   readonly selectorRequestsMin: number
 }
 

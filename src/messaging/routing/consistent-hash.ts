@@ -11,8 +11,8 @@ interface Membership {
 }
 
 /**
- * Maximum number of virtual nodes per member. Bounds memory, because clients may choose any load factor; more virtual nodes would not
- * noticeably improve the weighting.
+ * Maximum number of virtual nodes per member. The limit bounds memory, because clients may choose any load factor. More virtual nodes would
+ * not noticeably improve the weighting.
  */
 export const VIRTUAL_NODES_MAX = 10_000
 

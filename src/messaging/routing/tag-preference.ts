@@ -1,8 +1,8 @@
 import type { MetaDataText } from '../../wire/index.js'
 
 /**
- * Returns the candidates whose tags best match a message's metadata. Each tag whose key occurs in the metadata scores +1 if the values are
- * equal and -1 otherwise. The best score may be negative.
+ * Returns the candidates whose tags best match a message's metadata. A tag scores +1 if the metadata has the same value for its key, and -1
+ * if the metadata has a different value. Other tags score 0. The best score may be negative.
  */
 export function preferredByTags<C>(
   candidates: readonly C[],

@@ -180,7 +180,7 @@ export class SubscriptionCall implements Subscriber {
   }
 }
 
-/** Throws if the request is malformed. It must be validated here, because it is forwarded to handlers and other nodes unchanged. */
+/** Throws if the request is malformed. The check is needed here, because handlers and other nodes receive the request unchanged. */
 function checkRequest(request: Buffer): void {
   decodeMessage(SubscriptionQueryRequest, request)
 }

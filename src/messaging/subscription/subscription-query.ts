@@ -25,7 +25,7 @@ export interface SubscriptionDescription {
   readonly subscriber: Subscriber
 }
 
-/** The state of one subscription query, from the subscribe request until its subscriber leaves. */
+/** The state of one subscription query. It exists from the subscribe request until the subscriber goes away. */
 export class SubscriptionQuery {
   readonly id: string
   readonly query: string
@@ -35,7 +35,7 @@ export class SubscriptionQuery {
   readonly handlers = new Set<QueryHandler>()
   /** The request for the initial result. Set only while the request is waiting for a handler. */
   waitingRequest: Buffer | undefined
-  /** The handlers from which the initial result is still outstanding. */
+  /** The handlers that have yet to send the initial result. */
   readonly #initialResultOwedBy = new Set<QueryHandler>()
 
   constructor(

@@ -7,12 +7,14 @@ export interface SubscriptionCounts {
 }
 
 const KEYS_MAX = 10_000
-/** Longer keys are not counted. This bounds memory, because callers choose the names and a counter outlives its subscription queries. */
+/**
+ * Maximum length of a counter's key. It bounds memory, because callers choose the names and a counter outlives its subscription queries.
+ */
 const KEY_CHARACTERS_MAX = 2048
 
 /**
- * Subscription query counters by key. Callers control the keys, so the table is bounded: when it is full, a new key evicts the oldest key
- * without an active subscription query. If no key can be evicted, the new key is not counted.
+ * Subscription query counters by key. Callers control the keys, so the table is bounded. When it is full, a new key evicts the oldest idle
+ * key, meaning one that has no active subscription query. If no key is idle, the new key is not counted.
  */
 export class SubscriptionCountTable {
   readonly #counts = new Map<string, SubscriptionCounts>()

@@ -54,7 +54,7 @@ export class Subscriptions implements SubscriptionHost {
     return this.#subscriptions.size
   }
 
-  /** Number of (handler, subscription query) pairs, counted once by handler and once by subscription. Tests use it to detect leaks. */
+  /** Total size of the two indexes that link handlers and subscription queries. Tests use it to detect leaks. */
   get entries(): number {
     let entries = 0
     for (const { handlers } of this.#subscriptions.values()) entries += handlers.size
@@ -123,7 +123,7 @@ export class Subscriptions implements SubscriptionHost {
     else subscriber.initialResultFailed('AXONIQ-5000', noHandler(query).message)
   }
 
-  /** Forwards a `SubscriptionQueryResponse` to its subscriber. If the subscription query is unknown, unsubscribes it at the handler. */
+  /** Forwards a `SubscriptionQueryResponse` to its subscriber. If the subscription query is unknown, tells the handler to unsubscribe. */
   respond(handler: QueryHandler, response: Buffer): void {
     const { subscriptionIdentifier, kind } = scanSubscriptionQueryResponse(response)
     const subscription = this.#subscriptions.get(subscriptionIdentifier)
@@ -157,7 +157,7 @@ export class Subscriptions implements SubscriptionHost {
     subscription?.subscriber.terminate(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
   }
 
-  /** Announces the active subscription queries of one name to a new handler. */
+  /** Announces to a new handler all active subscription queries with the name `query`. */
   replay(handler: QueryHandler, query: string): void {
     for (const subscription of [...(this.#byQueryName.get(query) ?? [])])
       this.#announce(subscription, handler)

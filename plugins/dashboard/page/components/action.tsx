@@ -14,7 +14,7 @@ interface ActionProps {
   readonly isOn?: boolean
 }
 
-/** A button that applies a change immediately. It ignores double clicks, and clicks while the change is in progress. */
+/** A button that applies a change immediately. Double clicks are ignored, as are any clicks while the change is in progress. */
 export function ActionButton({ label, run, isPossible = true, isOn }: ActionProps) {
   const isBusy = useSignal(false)
   const act = async ({ detail: clicks }: MouseEvent) => {

@@ -7,7 +7,7 @@ interface DialogProps extends FormProps {
   readonly title: string
 }
 
-/** The open dialog. It lives outside the views, so that cluster state updates do not reset its form. */
+/** The open dialog. It is stored outside the views, so that its form is not reset when the cluster state changes. */
 const open = signal<DialogProps | undefined>(undefined)
 
 /** A button that opens a form in a dialog. The children are the form's fields. */

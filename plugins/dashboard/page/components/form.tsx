@@ -10,7 +10,7 @@ export interface FormProps {
   readonly submit: string
   /** Applies the change with the field values, and resolves with the server's message. */
   readonly run: (values: FormValues) => Promise<string>
-  /** For irreversible changes, the name that the user must type to enable the submit button. */
+  /** The name that the user must type to enable the submit button. Set this for irreversible changes. */
   readonly confirm?: string
   readonly close?: () => void
   readonly children: ComponentChildren

@@ -4,7 +4,7 @@ import { route, updateParameters } from '../route.js'
 import { Button } from './layout.js'
 
 const ROWS_PER_PAGE = 25
-/** Tables with fewer rows do not show a filter. */
+/** Minimum number of rows for a table to show a filter. */
 const FILTER_ROWS_MIN = 6
 
 export interface Column<T> {
@@ -29,7 +29,7 @@ interface TableProps<T> {
   /** Returns the text that identifies a row. The filter searches this text. */
   readonly textOf: (row: T) => string
   readonly empty?: string
-  /** Whether the rows are only an excerpt of a longer list. An excerpt has no filter, because its results would be misleading. */
+  /** Whether the rows are only an excerpt of a longer list. Excerpts have no filter, because filtering part of a list would mislead. */
   readonly isExcerpt?: boolean
   /** Status text. It is shown next to the title, so that the buttons do not move when the text changes. */
   readonly status?: string

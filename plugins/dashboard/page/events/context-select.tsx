@@ -3,7 +3,10 @@ import { Select } from '../components/form.js'
 import { NotFound } from '../components/layout.js'
 import { navigate, route } from '../route.js'
 
-/** Returns the context in the URL, else `default`, else the first readable context. Returns undefined if the user lacks read access. */
+/**
+ * Returns the context named in the URL. Falls back to `default`, then to the first readable context. Returns undefined if the user lacks
+ * read access.
+ */
 export function selectedContext(state: State): string | undefined {
   const all = readable(state)
   const { context } = route.value.parameters

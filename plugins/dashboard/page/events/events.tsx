@@ -52,12 +52,12 @@ function Filters({ state }: { state: State }) {
   )
 }
 
-/** Applies the filter form. A single aggregate, time or token filter uses an index. A type filter or several filters start a search. */
+/** Applies the filter form. Filtering by only an aggregate, a time or a token uses an index. Any other filter starts a search. */
 function browse(event: Event): void {
   const { context, aggregate, type, time, token } = submittedValues(event)
   const since = time ? Date.parse(isUtc() ? `${time}Z` : time) : undefined
   const conditions = [
-    // With `=` instead of `in`, the search would use the aggregate index, which does not yield tokens.
+    // Use `in` rather than `=`. With `=`, the search would use the aggregate index, which does not return tokens.
     aggregate && `aggregateIdentifier in [${quote(aggregate)}]`,
     type && `payloadType contains ${quote(type)}`,
     time && `timestamp >= ${since}`,

@@ -1,7 +1,7 @@
 export const FORMATS = ['JSON', 'XML', 'Text', 'Hex'] as const
 type Format = (typeof FORMATS)[number]
 
-/** Maximum indentation depth. Without a limit, the output for a payload of opening brackets would grow quadratically. */
+/** Maximum indentation depth. Without a limit, a long run of opening brackets would produce output of quadratic size. */
 const DEPTH_MAX = 20
 const BYTES_PER_LINE = 16
 

@@ -32,7 +32,7 @@ export function toQuery(input: string): string {
   ].join(' or ')
 }
 
-/** Completes the last word of the input. Returns one copy of the input for each matching keyword. */
+/** Returns the completions of the input: for each keyword that matches its last word, the whole input with that word completed. */
 export function completions(input: string): string[] {
   const isInString = input.replaceAll('\\"', '').split('"').length % 2 === 0
   const prefix = /\w*$/.exec(input)![0].toLowerCase()

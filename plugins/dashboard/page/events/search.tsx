@@ -17,7 +17,7 @@ const EXAMPLES = {
   'A value in JSON payloads': 'jsonpath(payloadData, "$.amount") > 100',
   'Selected columns': 'select(token, payloadType, metaData.traceId) | limit(50)'
 }
-/** Columns that the result list hides and the event view shows. If a result has all of these columns, its rows are whole events. */
+/** Columns that appear in the event details but not in the result list. If a result has all of them, its rows are whole events. */
 const MINOR_COLUMNS = ['eventIdentifier', 'aggregateType', 'payloadRevision', 'metaData']
 const AGGREGATE_COLUMNS = ['aggregateIdentifier', 'aggregateSequenceNumber']
 
@@ -124,7 +124,7 @@ function eventColumns(columns: readonly string[]): string[] {
   )
 }
 
-/** Defines a result column. `context` is set if the rows are whole events, so that cells can link to them. */
+/** Defines a result column. If the rows are whole events, `context` is set so that a cell can link to its event. */
 function columnOf(title: string, context: string | undefined): Column<Row> {
   const text = ({ value }: Row) =>
     shorten(String(value[title] ?? MISSING), context === undefined ? 2000 : 120)

@@ -5,7 +5,7 @@ import { readServerEvents } from '../server.js'
 
 const ROWS_MAX = 10_000
 const DRAW_MS = 200
-/** Identifies this tab. The server cancels the previous search with the same token. */
+/** Identifies this tab. When a search starts, the server cancels the previous search that used the same token. */
 const CLIENT_TOKEN = crypto.getRandomValues(new Uint32Array(4)).join('-')
 
 type Value = string | number | boolean | null

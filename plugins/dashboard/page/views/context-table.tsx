@@ -64,7 +64,7 @@ export function PendingChange({ of, state }: { of: ReplicationState; state: Stat
   )
 }
 
-/** On a node outside `_admin`, lists the admin nodes, where the whole cluster can be viewed and changed. */
+/** Lists the admin nodes, from which the user can view and change the whole cluster. Shown only if this node is not in `_admin`. */
 export function AdminNodes({ state }: { state: State }) {
   if (state.isAdminNode || !state.isInitialised) return null
   const admins = state.nodes

@@ -6,7 +6,7 @@ import { canChangeCluster } from './context-forms.js'
 import { ChangeRole } from './member-forms.js'
 import { RemoveNode } from './node-table.js'
 
-/** Maximum number of remedy buttons, because a finding may affect hundreds of groups. More appear as the first groups are fixed. */
+/** Maximum number of remedy buttons; a finding may affect hundreds of groups. As groups are fixed, buttons appear for the next ones. */
 const BUTTONS_MAX = 3
 
 interface FindingProps {
@@ -17,7 +17,7 @@ interface FindingProps {
 /** Summarises in one sentence whether applications can use the cluster. */
 export function HealthSummary({ state }: { state: State }) {
   const { findings } = state.verdict
-  // Applications can work without `_admin`, so a finding about any other broken context takes precedence.
+  // Prefer a finding about a broken context other than `_admin`, because applications can work without `_admin`.
   const worst =
     findings.find(
       ({ severity, contexts }) => severity === 'broken' && contexts.some(name => name !== '_admin')
@@ -68,7 +68,7 @@ export function FindingCard({ finding, state }: FindingProps) {
   )
 }
 
-/** Renders buttons for the remedies that are cluster changes. An operator must apply all other remedies directly on the node. */
+/** Renders a button for each remedy that is a cluster change. Other remedies must be applied by an operator on the node itself. */
 function Remedies({ finding: { kind, nodes, contexts }, state }: FindingProps) {
   if (kind === 'nodeSilent' && state.verdict.severity !== 'broken')
     return <RemoveNode label={`Remove ${nodes[0]}`} name={nodes[0]!} />

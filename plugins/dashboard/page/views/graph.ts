@@ -70,7 +70,7 @@ export function buildGraph(state: State, applications: readonly Application[]) {
   return { columns: columns.map(({ boxes }) => boxes), edges }
 }
 
-/** If there are too many boxes, collapses the excess healthy boxes into one. `rows` maps each name to the row in which it is drawn. */
+/** If there are too many boxes, merges surplus healthy boxes into one. In the result, `rows` maps each name to its row in the diagram. */
 function fold(all: readonly Box[], noun: string, href: string) {
   const healthy = all.filter(({ severity }) => severity === 'works')
   const freeRows = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
@@ -120,7 +120,7 @@ function contextBox(
   { verdict }: State,
   down: ReadonlySet<string>
 ): Box {
-  // If a down node breaks one context, the health report omits the contexts that this node only degrades. Derive their severity here.
+  // A down node may break one context and merely degrade others. The health report then omits the degraded ones, so detect them here.
   const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
     ? 'degraded'
     : 'works'

@@ -9,7 +9,7 @@ const BOX = { width: 250, height: 54 }
 const COLUMN_STEP = 465
 const ROW_STEP = 68
 const TOP = 32
-/** Maximum vertical offset of a column, in rows. Columns are centred, so a very long column could otherwise push the others out of view. */
+/** Maximum vertical offset of a column, in rows. Columns are centred, so without a limit a long one could push the others out of view. */
 const INDENT_ROWS_MAX = 3
 
 /** Draws which applications are connected to which nodes, and which nodes hold which contexts. */
