@@ -13,8 +13,8 @@ export class CallerRegistry {
   constructor(private readonly onAuthenticated: (peer: string) => void) {}
 
   /**
-   * Registers a connection. Returns false if a connection to a different local address has the same `peer`. The new connection must then be
-   * closed, because either connection could otherwise be authenticated with the wrong client certificate.
+   * Registers a connection. Returns false if `peer` is already registered, which can happen when a client connects to two local addresses.
+   * The new connection must then be closed. Otherwise, one connection could be authenticated with the other's client certificate.
    */
   add(peer: string, socket: Socket, certificate: string | undefined): boolean {
     if (this.#byPeer.has(peer)) return false

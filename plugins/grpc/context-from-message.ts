@@ -8,7 +8,7 @@ import {
   type StreamMethod
 } from '../../src/wire/grpc/index.js'
 
-/** Wraps a method that has `contextOf`, deferring authorization, forwarding and `open` until the first message names the context. */
+/** Wraps a method that has `contextOf`. Authorization, forwarding and `open` are deferred until the first message supplies the context. */
 export function withContextFromMessage(method: GrpcMethod, gate: ContextGate | undefined): GrpcMethod {
   if (method.kind === 'unary' || method.contextOf === undefined) return method
   return { ...method, anyContext: true, open: call => new NamedContextStream(method, call, gate) }

@@ -113,7 +113,7 @@ export abstract class Exchange implements ServerCall, CallListener {
   abstract onDrain(): void
   /** Called when the call has passed all checks, before its messages are delivered. */
   protected abstract onAdmitted(): void
-  /** Notifies the service, once, that the call was aborted. Returns true if the service is still working and ends the call later. */
+  /** Notifies the service, at most once, that the call was aborted. Returns true if the service is still working and will end the call. */
   protected abstract release(): boolean
 
   onError(error: GrpcStatusError): void {
@@ -146,7 +146,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     this.guarded(() => this.release())
   }
 
-  /** Runs service code, so that an exception fails only this call. */
+  /** Runs service code and catches its exceptions, so that they fail only this call. */
   protected guarded(run: () => void): void {
     try {
       run()
@@ -155,7 +155,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     }
   }
 
-  /** Lets the call continue even if the caller's authorization is revoked from now on. */
+  /** Stops watching the caller's authorization. A later revocation no longer terminates the call. */
   protected unwatchRights(): void {
     this.#unwatch?.()
     this.#unwatch = undefined

@@ -110,7 +110,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     if (this.#server === undefined) return
     const endMs = clock.monotonicMs() + drainMs
     this.#health?.setServing(false)
-    // Keep accepting connections for now, so that clients that another node has just redirected here can be redirected again.
+    // Keep accepting connections during this step. Another node may have just redirected clients here, and they need a new redirect.
     await this.#runShutdownStep(service => service.leave?.(drainMs))
     this.#server.connections.stopAccepting()
     await this.#runShutdownStep(service => service.drain?.())

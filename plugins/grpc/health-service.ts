@@ -25,9 +25,9 @@ const PATH = '/grpc.health.v1.Health'
 const RECHECK_MS = 5000
 
 /**
- * Implements `grpc.health.v1.Health`. Every service is SERVING from startup until shutdown. The server as a whole (the empty service name)
- * is also NOT_SERVING while any health check is down, and watchers are notified within five seconds. All callers share the same runs of the
- * health checks.
+ * Implements `grpc.health.v1.Health`. Every service is SERVING from startup until shutdown. The empty service name stands for the whole
+ * server, which is NOT_SERVING while any health check is down. Watchers are notified of a change within five seconds. Each run of the
+ * health checks is shared by all callers.
  */
 export class HealthService implements GrpcService {
   readonly methods = [

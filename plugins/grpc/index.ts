@@ -32,7 +32,7 @@ import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
 import type { TransportName } from './grpc-server.js'
 
 const PREFIX = 'axoniq.axonserver'
-/** A warning is logged if the file descriptor limit allows fewer clients than this, even if `myelin.grpc.max-connections` is unset. */
+/** If `myelin.grpc.max-connections` is unset, a warning is logged when the file descriptor limit allows fewer clients than this. */
 const CONNECTIONS_EXPECTED = 1000
 
 /** The gRPC port for clients. It opens after all services have started and closes before they stop. */
@@ -74,7 +74,7 @@ export default definePlugin({
       access: activeAccessGate(services, settings),
       forwarding: createForwarding(services, settings)
     })
-    // Peers forward appends to this node until it has transferred leadership of all its groups, possibly after the client port has closed.
+    // Peers forward appends here until this node has transferred leadership of all its groups. The client port may be closed by then.
     services.find(ClientMethods)?.serve(
       served.flatMap(({ methods }) => methods),
       gate,

@@ -108,7 +108,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
       return new Promise(resolve => {
         this.#wake = resolve
       })
-    // Yield to the event loop, which would starve if the service always had more data and the consumer never waited.
+    // Yield to the event loop. Otherwise, a service that always has data and a consumer that never waits would starve other tasks.
     await yieldToEventLoop(systemClock)
     this.#isFull = false
     if (!this.#isEnded) this.#listener?.onDrain?.()

@@ -1,6 +1,5 @@
 import type { GrpcMethod, GrpcService } from '../../src/wire/grpc/index.js'
 
-/** Call, message and byte counters of one method. */
 export class MethodCounters {
   calls = 0
   active = 0
@@ -27,7 +26,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   'io.axoniq.axonserver.grpc.event.EventStore': 'io.axoniq.axondb.grpc.EventStore'
 }
 
-/** All served methods, by path. An alias shares the counters of its method, and its calls report the canonical path. */
+/** All served methods, by path. A call to an alias is counted and reported under the method's canonical path. */
 export class MethodTable {
   readonly #byPath = new Map<string, ServedMethod>()
   readonly #services = new Set<string>()

@@ -70,7 +70,7 @@ export class StreamExchange extends Exchange implements StreamCall {
 
   resume(): void {
     this.isPaused = false
-    // Do not resume during `open`: the service has no listener yet to receive the messages that were buffered during authentication.
+    // Do not resume during `open`. Messages may have been buffered during authentication, and there is no listener for them yet.
     if (this.#listener !== undefined) this.call.resume()
     else queueMicrotask(() => this.isPaused || this.call.resume())
   }

@@ -69,7 +69,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     super.finish(status, description, errorCode)
   }
 
-  /** A handler without a cancel listener keeps working until it has a response. */
+  /** Returns true if the handler is running and has no cancel listener. Such a handler keeps working until it has a response. */
   protected override release(): boolean {
     this.#releaseRequest()
     const listener = this.#cancelListener

@@ -11,7 +11,9 @@ export interface PeerAddress {
 export type PeerTarget = string | AddressTarget
 
 interface AddressTarget extends PeerAddress {
-  /** Omits the cluster from the handshake, so that a node of another cluster also responds. Token and certificate are still verified. */
+  /**
+   * Omits the cluster ID from the handshake, so that even a node of another cluster responds. The token and certificate are still checked.
+   */
   readonly inAnyCluster?: true
 }
 
@@ -28,9 +30,9 @@ export interface NodeCallRequest {
 
 /** A call to another node: the client-side counterpart of `StreamCall`. */
 export interface OutgoingCall {
-  /** Sends one message. Returns false on backpressure: the message is still sent, but wait for `onDrain` before the next. */
+  /** Sends one message. Returns false on backpressure. The message is still sent, but the caller must wait for `onDrain` to send more. */
   write(message: Buffer): boolean
-  /** Half-closes the call, which commits it if the method commits on half-close. */
+  /** Half-closes the call. Some methods treat this as the signal to commit. */
   end(): void
   /** Cancels the call immediately. The listener receives no more events, and the remote service receives `onCancel`. */
   cancel(): void

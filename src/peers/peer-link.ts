@@ -19,18 +19,18 @@ export interface PeerInfo {
 
 /** Manages the connections to other nodes. The cluster supplies the membership and is notified of connectivity changes. */
 export interface PeerLink {
-  /** Why peers cannot reach this node (for example, the port is in use), or undefined. If set, a node that has peers must not start. */
+  /** The reason why peers cannot reach this node, such as a port conflict. If this is set, the node may start only if it has no peers. */
   readonly problem: string | undefined
-  /** Sets the other nodes of the cluster. Connections to them are maintained, and connections to removed nodes are closed. */
+  /** Sets the other nodes of the cluster. The link stays connected to these nodes and disconnects from any that were removed. */
   setMembers(nodes: ReadonlyMap<string, PeerAddress>): void
   /** Sets this node's cluster, or undefined if it has none yet. Nodes of different clusters reject each other's connections. */
   setCluster(cluster: string | undefined): void
   /** Returns every cluster member, and every other node that this node has sent something to. */
   peers(): readonly PeerInfo[]
   /**
-   * Registers a listener for every inbound handshake, including handshakes rejected because the caller belongs to another cluster. The port
-   * opens before most listeners register, so each new listener first receives a replay: the latest handshake from a peer that considers
-   * this node a member of its cluster.
+   * Registers a listener for all inbound handshakes, even those that are rejected because the caller belongs to another cluster. The port
+   * opens before most listeners register, so one earlier handshake is replayed to each new listener. It is the latest one from a peer that
+   * considers this node a member of its cluster.
    */
   onHandshake(listener: (handshake: PeerHandshake) => void): void
   /** Registers a listener that is called when a peer connects or disconnects. */

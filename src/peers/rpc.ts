@@ -16,7 +16,7 @@ interface Codec<T> {
 export interface RpcMethod<Request, Response> extends Pick<NodeCallRequest, 'path' | 'lane'> {
   /** Default: 2 seconds. */
   readonly timeoutMs: number
-  /** Whether a call to an address also reaches a node of another cluster. */
+  /** If set, a call by address succeeds even if the node at that address belongs to another cluster. */
   readonly inAnyCluster?: true
   readonly request: Codec<Request>
   readonly response: Codec<Response>

@@ -20,7 +20,7 @@ export interface NodeService {
 
 export const NodeService = token<NodeService>('peers/NodeService@1')
 
-/** Exposes the client-facing methods to peers, so that they can forward client calls. The gRPC plugin registers them when it is ready. */
+/** Exposes the client-facing methods to peers, so that peers can forward client calls. The gRPC plugin registers the methods when ready. */
 export interface ClientMethods {
   serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void
 }
@@ -39,7 +39,7 @@ export class ServedMethods implements ClientMethods {
 
   constructor(private readonly node: string) {}
 
-  /** Registers the methods that only nodes may call. `methods` returns undefined until they are ready, and is re-evaluated until then. */
+  /** Registers the methods that only nodes may call. While `methods` returns undefined, it is called again on each lookup. */
   serveNodes(methods: () => readonly GrpcMethod[] | undefined): void {
     this.#nodeMethods = methods
     this.#forNodes = undefined
@@ -51,7 +51,7 @@ export class ServedMethods implements ClientMethods {
     this.#access = access
   }
 
-  /** Returns the method for a call. Throws a `ServerError` if it is unknown or the context is rejected; the call then has no effect. */
+  /** Returns the method for a call. Throws a `ServerError` if the method is unknown or the context is rejected. Nothing has run yet. */
   find(path: string, context: string): GrpcMethod {
     this.#forNodes ??= indexByPath(this.#nodeMethods())
     const method = this.#forNodes?.get(path) ?? this.#forClients?.get(path)

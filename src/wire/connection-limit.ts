@@ -1,12 +1,12 @@
 import type { Server, Socket } from 'node:net'
 
-/** Eviction starts only above this many untrusted connections. The first few are likely health probes or clients about to log in. */
+/** Eviction requires more than this many untrusted connections. A few are expected from health probes and clients about to log in. */
 const UNTRUSTED_EXEMPT_MAX = 8
 
 /**
- * Limits the number of connections on a port so that unauthenticated clients cannot lock others out. When the port is full, a new
- * connection evicts an untrusted connection: the oldest from the address with the most untrusted connections. A new connection is rejected
- * only if the port is full of trusted connections.
+ * Limits the number of connections on a port, without letting unauthenticated clients lock others out. When the port is full, a new
+ * connection evicts an untrusted one. The victim is the oldest untrusted connection of the address that has the most. A new connection is
+ * rejected only if nearly all open connections are trusted.
  */
 export class ConnectionLimit {
   /** Number of connections that were rejected or evicted. */

@@ -7,7 +7,7 @@ import { readTypedMap, type TypedValue } from './scan/typed-values.js'
 /** Field number of `Event.meta_data` in event.proto. */
 const EVENT_META_DATA = 7
 
-/** The decoded content of a stored event, in one shape for both classic and DCB events. */
+/** The decoded content of a stored event. Classic and DCB events both use this representation. */
 export interface EventContent {
   readonly event: Omit<Event, 'metaData' | 'snapshot'>
   metaData(): Map<string, TypedValue>

@@ -21,7 +21,7 @@ const Tagged = { event: 1, tag: 2 } as const
 const Pair = { key: 1, value: 2 } as const
 const TEXT_VALUE = 1
 
-/** Axon Framework 5 fails on an empty version (AxonFramework#4625), so its default version is substituted. */
+/** Replaces an empty event version, which Axon Framework 5 cannot handle (AxonFramework#4625). This is the framework's own default. */
 const DEFAULT_VERSION = Buffer.from('0.0.1')
 const EMPTY: Buffer = Buffer.alloc(0)
 
@@ -49,8 +49,8 @@ export function toDcbEvent(event: Buffer): Buffer {
 }
 
 /**
- * Converts a `TaggedEvent` to a classic `Event` (event.proto). Unless `aggregate` is given, the aggregate is taken from the first tag in
- * byte order, so a capitalized key such as a class name takes precedence over a lowercase one.
+ * Converts a `TaggedEvent` to a classic `Event` (event.proto). Unless `aggregate` is given, it is derived from the tag that sorts first in
+ * byte order. A capitalized key, such as a class name, therefore takes precedence over a lowercase one.
  */
 export function toClassicEvent(
   tagged: Buffer,
@@ -107,7 +107,7 @@ export function isAggregateType(key: Buffer): boolean {
   return key.length > 0 && isUtf8(key)
 }
 
-/** Derives the aggregate of a `TaggedEvent` from the first of its valid UTF-8 tags in byte order. Undefined if there is none. */
+/** Derives the aggregate of a `TaggedEvent` from its first tag in byte order, ignoring invalid UTF-8. Undefined if no tag qualifies. */
 export function firstAggregate(tagged: Buffer): AggregateKey | undefined {
   return readOccurrences(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))

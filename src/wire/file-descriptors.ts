@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 /** Each port's share of the unreserved file descriptors. There can be two HTTP ports, and each gets the `http` share. */
 const SHARES = { grpc: 0.7, internal: 0.1, http: 0.1 }
 const RESERVED_DESCRIPTORS = 4096
-/** Share of the reserved descriptors for event files. The rest are for the journal, the state store, reads and outbound connections. */
+/** Event files get this share of the reserved descriptors. The rest are for the journal, state store, reads and outbound connections. */
 const CONTEXTS_SHARE = 0.5
 
 let cachedLimit: number | undefined
@@ -22,7 +22,7 @@ export function connectionBudget(port: keyof typeof SHARES, descriptors = fileDe
   return Math.floor(portDescriptors(descriptors) * SHARES[port])
 }
 
-/** Returns the maximum number of contexts that can keep their active segment open while all ports are full. */
+/** Returns how many contexts can keep their active segment open, assuming that every port is at its connection limit. */
 export function contextBudget(descriptors = fileDescriptorLimit()): number {
   if (descriptors === Number.POSITIVE_INFINITY) return descriptors
   return Math.floor((descriptors - portDescriptors(descriptors)) * CONTEXTS_SHARE)

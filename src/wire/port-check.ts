@@ -2,7 +2,7 @@ import type { CheckContext, Findings, Settings } from '../kernel/index.js'
 import { AccessGate, MISSING_GATE_MESSAGE } from './access/access-gate.js'
 import { missingTlsMessage, Tls, type TlsPort, tlsEnabledBy } from './tls.js'
 
-/** Creates a `check` hook that reports the errors that `resolvePortTls` and `activeAccessGate` would throw for `port` at startup. */
+/** Creates a plugin's `check` hook for `port`. It reports the TLS and access control errors that would otherwise be thrown at startup. */
 export function checkPort(port: TlsPort) {
   return async (settings: Settings, { isProvided }: CheckContext): Promise<Findings> => {
     const problems: string[] = []

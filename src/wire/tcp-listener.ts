@@ -15,7 +15,7 @@ export interface TcpListenerOptions {
   readonly tls?: PortTls | undefined
   /** Maximum number of concurrent TLS handshakes. Beyond that, the oldest is aborted. */
   readonly handshakesMax?: number
-  /** Called for each connection once it is readable, which with TLS means after the handshake. */
+  /** Called for each connection once it is readable. With TLS, that is after the handshake. */
   readonly onConnection: (socket: Socket) => void
 }
 
@@ -66,7 +66,7 @@ export class TcpListener {
     this.#limit.trust(peer)
   }
 
-  /** Starts listening. Rejects with an error that tells the operator what to change if the port cannot be opened. */
+  /** Starts listening. If the port cannot be opened, rejects with an error that tells the operator what to change. */
   listen(): Promise<void> {
     const { port, host } = this.options
     return new Promise((resolve, reject) => {

@@ -11,8 +11,8 @@ export interface PortTls {
   /** Keeps the server's certificates up to date until it closes, and logs failed handshakes. */
   follow(server: Server): void
   /**
-   * Returns the reason for rejecting a peer's certificate, or undefined if it is valid for `host` or none is required. The TLS handshake
-   * between nodes accepts any certificate, so that the reason can be sent to the rejected node.
+   * Returns the reason for rejecting a peer's certificate. Returns undefined if the certificate is valid for `host` or none is required.
+   * This check runs after the TLS handshake, which accepts any certificate from a peer, so that the reason can be sent to that peer.
    */
   refusalOf(socket: TLSSocket, host: string): string | undefined
   /** Returns the application named in the client certificate, or undefined if there is none or this port ignores certificate names. */

@@ -16,7 +16,7 @@ import type { RawCall } from './internals.js'
 import { MessageWriter } from './message-writer.js'
 import { afterRoundTrip } from './round-trips.js'
 
-/** A grpc-js call whose messages are read from and written to its HTTP/2 stream directly. */
+/** A grpc-js call that reads and writes its messages directly on the HTTP/2 stream. */
 export class GrpcJsCall implements TransportCall, MessageSink {
   readonly metadata: CallMetadata
   /** Captured up front, because grpc-js knows the address only while the connection is open. */
@@ -92,7 +92,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
 
   release(): void {}
 
-  /** Called by grpc-js after a reset, a lost connection, an expired deadline, or once the status has been sent. */
+  /** Called by grpc-js when the stream is reset, the connection is lost, the deadline expires or the status has been sent. */
   onTransportClosed(): void {
     const listener = this.#listener
     this.#resetIfStillOpen()
@@ -105,9 +105,10 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   }
 
   /**
-   * Handles the end of the request. Node.js also emits `end` when a client disappears, so this is a half-close only if the stream is still
-   * open in the next event loop iteration. A Node.js client also half-closes a cancelled call before it resets the stream. If the
-   * half-close would commit the call, the server therefore waits one round trip for a possible reset.
+   * Handles the stream's `end` event, which is not always a real half-close:
+   * - Node.js also emits it when a client disappears, so the stream must still be open in the next event loop iteration.
+   * - A Node.js client half-closes a cancelled call before resetting it. If the half-close would commit the call, the server first waits
+   *   one round trip for a possible reset.
    */
   onComplete(): void {
     const end = () => {
@@ -141,7 +142,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   #resetIfStillOpen(): void {
     const { stream } = this.call
     if (this.#hasEnded || stream.closed) return
-    // Deferred, because a reset that overtook the trailers would hide the status from the client.
+    // Defer the reset. If it overtook the trailers, the client would never see the status.
     setImmediate(() => {
       if (!stream.closed) stream.close(constants.NGHTTP2_NO_ERROR)
     })

@@ -3,10 +3,9 @@ import type { Http2Server, ServerHttp2Stream } from 'node:http2'
 import type { Server, ServerInterceptingCallInterface } from '@grpc/grpc-js'
 
 /**
- * A grpc-js call with its underlying HTTP/2 stream exposed. grpc-js delivers messages one at a time, with a promise and a stream pause for
- * each; reading and writing the stream directly is several times cheaper (measurements in docs/adr/0003). grpc-js still handles headers,
- * trailers, deadlines and cancellation. Because `stream` is private to grpc-js, `takeOverStream` checks for it and package.json pins the
- * minor version.
+ * A grpc-js call with its underlying HTTP/2 stream exposed. grpc-js creates a promise and pauses the stream for every message that it
+ * delivers. Using the stream directly is several times cheaper (see docs/adr/0003). grpc-js still handles headers, trailers, deadlines and
+ * cancellation. `stream` is private to grpc-js, so `takeOverStream` checks that it exists, and package.json pins the minor version.
  */
 export interface RawCall extends ServerInterceptingCallInterface {
   readonly stream: ServerHttp2Stream

@@ -10,8 +10,8 @@ interface SessionState {
 }
 
 /**
- * Closes connections that never send the HTTP/2 preface, and connections that are stuck after a protocol error. In that state, Node.js
- * neither reads nor writes, and does not notice a disconnect. A client that is merely idle stays connected.
+ * Closes connections that never send the HTTP/2 preface. Also closes connections that are stuck after a protocol error: Node.js stops
+ * reading and writing on them, and does not notice a disconnect. A client that is merely idle stays connected.
  */
 export class SessionWatchdog {
   dropped = 0

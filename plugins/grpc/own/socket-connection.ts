@@ -16,7 +16,7 @@ export interface SocketOptions extends GrpcOptions {
 const CLOSING_MS = 1000
 /** Unauthenticated input is processed in slices of this size. The first slice is never throttled, so that a client can authenticate. */
 const SLICE_BYTES = 2048
-/** If a read takes longer than this, yield to the event loop. Node.js would otherwise read up to 2 MiB from one socket in a row. */
+/** If processing a chunk takes longer than this, yield to the event loop. Otherwise Node.js reads up to 2 MiB from one socket at once. */
 const READ_MS_MAX = 10
 
 /** Binds a `GrpcConnection` to its TCP or TLS socket. */
@@ -97,7 +97,7 @@ export class SocketConnection implements ByteSink {
   #waitForThrottle(rest: Buffer): void {
     this.socket.pause()
     this.#resumeReading = () => {
-      // Resuming first is safe: the socket emits no data until this function returns, and the next call can pause it again.
+      // It is safe to resume first. The socket emits no data until this function returns, and `#readUnauthenticated` can pause it again.
       this.socket.resume()
       this.#readUnauthenticated(rest)
     }

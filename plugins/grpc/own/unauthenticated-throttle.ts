@@ -1,4 +1,4 @@
-/** Processing time that all unauthenticated connections share per transport tick. */
+/** The processing time available to all unauthenticated connections combined, per transport tick. */
 const MS_PER_TICK = 10
 
 /** Limits the CPU time spent on input from unauthenticated connections, because even rejecting a call takes time. */

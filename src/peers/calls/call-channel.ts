@@ -7,7 +7,7 @@ import type { MessageSender } from './message-sender.js'
 
 /** The connection that a `CallChannel` writes to. Bytes either arrive in order or the connection breaks. */
 export interface CallLink {
-  /** Writes length-prefixed frames. Returns false on backpressure: the frames are still sent, but wait for `CallChannel.onDrain`. */
+  /** Writes length-prefixed frames. Returns false on backpressure. The frames are still sent, but the caller must wait for `onDrain`. */
   write(buffers: readonly Buffer[]): boolean
 }
 
@@ -16,7 +16,7 @@ export interface CallLimits {
   readonly callsMax: number
   /** Maximum number of bytes waiting to be sent on one connection. */
   readonly waitingBytesMax: number
-  /** Maximum number of received bytes that one connection buffers for incomplete messages and paused readers. */
+  /** Maximum number of received bytes buffered per connection, either in incomplete messages or because a reader is paused. */
   readonly heldBytesMax: number
   readonly messageBytesMax: number
 }
@@ -124,7 +124,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
       return
     }
     const call = this.calls.get(id)
-    // The call has already ended on this node, but the peer did not know that yet when it sent this frame.
+    // The peer sent this frame before it learned that the call had ended on this node.
     if (call === undefined) return
     if (kind === FrameKind.callMessage) {
       const flags = body.u8()

@@ -37,7 +37,7 @@ export class FrameBatch {
     return chunk
   }
 
-  /** Completes the frame. `payload` follows the body, and must be the same buffer that was passed to `begin`. */
+  /** Completes the frame and appends `payload` after its body. `payload` must be the buffer that was passed to `begin`. */
   end(payload?: Buffer): void {
     const chunk = this.#chunk
     const payloadBytes = payload?.length ?? 0

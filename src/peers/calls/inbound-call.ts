@@ -14,7 +14,7 @@ export interface InboundCallHeader {
   readonly id: number
   readonly path: string
   readonly context: string
-  /** Decodes the rights of the client on whose behalf the peer is calling. Lazy, because most services never need them. */
+  /** Decodes the rights of the client on whose behalf the peer is calling. This is done lazily, because most services never need them. */
   readonly readRights: () => CallRights
   /** Name of the calling node. */
   readonly peer: string
@@ -65,7 +65,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
   abstract onMessage(message: Buffer): void
   abstract onWritable(): void
   protected abstract onHalfClose(): void
-  /** Notifies the service, once, that the caller is no longer waiting for responses. */
+  /** Notifies the service that the caller is no longer waiting for responses. The service is notified only once. */
   protected abstract release(): void
 
   fail(error: unknown): void {
@@ -89,7 +89,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
   onSendOverflow(): void {
     // Discard this call's queued messages, which would block the responses of other calls.
     this.sender.close()
-    // AXONIQ-1900 implies that nothing was executed, so it is wrong for a single-response call, which may have lost only its response.
+    // AXONIQ-1900 tells the caller that nothing was executed. A single-response call may already have run, so it needs another code.
     const code = this.hasSingleResponse ? 'AXONIQ-1500' : 'AXONIQ-1900'
     const { waitingBytesMax } = this.channel.limits
     this.#abortAsync(
@@ -107,7 +107,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
     this.#end(() => this.channel.sendEnd(id))
   }
 
-  /** Runs service code, so that an exception fails only this call. */
+  /** Runs service code and catches its exceptions, so that they fail only this call. */
   protected guarded(run: () => void): void {
     if (this.isEnded) return
     try {

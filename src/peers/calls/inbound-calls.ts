@@ -32,7 +32,9 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     this.schedule()
   }
 
-  /** Encodes a stopping node's last frame, which holds the ID of the last call received. Do not call `onFrame` afterwards. */
+  /**
+   * Encodes the goodbye frame that a node sends at shutdown. It holds the ID of the last call received. Do not call `onFrame` afterwards.
+   */
   goodbye(): Buffer {
     const writer = beginFrame(FrameKind.goodbye, ID_BYTES_MAX)
     writer.varint(this.#lastId)
@@ -51,7 +53,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     const caller = body.text(CALLER_BYTES_MAX, 'a caller') || undefined
     if (this.calls.has(id)) body.fail(`call ${id} is already open`)
     const { waitingBytesMax, messageBytesMax } = this.limits
-    // Responses alone stay below this limit. Only unread rejections can exceed it, because nothing else bounds them.
+    // Queued responses are bounded and stay below this limit. Rejections are not bounded, so they exceed it if the peer stops reading.
     if (this.waitingBytes > 2 * waitingBytesMax + messageBytesMax)
       body.fail('the caller is not reading its responses')
     this.#lastId = Math.max(this.#lastId, id)

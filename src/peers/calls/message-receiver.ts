@@ -27,7 +27,7 @@ export class MessageReceiver {
   #isPaused = false
   #isDelivering = false
   #isClosed = false
-  /** Bytes of the messages that are buffered here or by the owner. */
+  /** Total size of the messages buffered by this receiver or by its owner. */
   #heldBytes = 0
   /** Bytes consumed but not yet credited to the sender. */
   #takenBytes = 0

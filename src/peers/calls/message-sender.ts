@@ -2,7 +2,7 @@ import { FRAME_BYTES_MAX } from '../frames/frame.js'
 
 /** The flow-control window: how many bytes one side of a call may send before the other side has consumed them. */
 export const WINDOW_BYTES = 256 * 1024
-/** Flow-control credit charged per message in addition to its size, so that the number of empty messages is also bounded. */
+/** Each message costs this much flow-control credit in addition to its size. This also bounds the number of empty messages. */
 export const MESSAGE_COST_BYTES = 32
 const FRAGMENT_BYTES_MAX = FRAME_BYTES_MAX - 64
 
@@ -99,7 +99,9 @@ export class MessageSender {
     return false
   }
 
-  /** Sends queued fragments. A whole fragment is sent whenever any credit remains, so that a message can be larger than the window. */
+  /**
+   * Sends queued fragments while any credit remains. The last fragment may overdraw the credit. A message may be larger than the window.
+   */
   #sendWaiting(): void {
     const waiting = this.#waiting
     if (waiting === undefined) return

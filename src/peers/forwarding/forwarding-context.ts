@@ -16,7 +16,7 @@ export interface ForwardingOptions {
 
 /** State shared by all forwarded calls. */
 export interface ForwardingContext extends ForwardingOptions {
-  /** Limits the memory used by requests that are retained for a possible retry until the serving node responds. */
+  /** Limits the memory used by forwarded requests. Each request is retained for a possible retry until its response arrives. */
   readonly retryBuffer: MemoryQuota
   readonly watcher: RouteWatcher
   readonly proxied: ProxiedStreams

@@ -12,8 +12,8 @@ export function isLeadershipError(error: unknown): boolean {
 }
 
 /**
- * Returns whether an error from a peer guarantees that the call had no effect: a leadership error, a context that the peer does not serve,
- * or a connection failure that left the request unprocessed.
+ * Returns whether an error from a peer guarantees that the call had no effect. This is true of a leadership error, of a rejection because
+ * the peer does not serve the context, and of a connection failure with `isUnprocessed` set.
  */
 export function isSafeToRetry(error: ServerError, isUnprocessed: boolean): boolean {
   return (

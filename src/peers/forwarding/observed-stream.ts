@@ -1,7 +1,7 @@
 import type { FinalResponses, StreamCall } from '../../wire/grpc/index.js'
 import { CallDecorator } from './call-decorator.js'
 
-/** A stream decorator that runs `onEnded` when the service ends or fails the stream. Before a failure, it sends any final responses. */
+/** A stream decorator that runs `onEnded` when the service ends or fails the stream. It sends any `finalResponses` before an error. */
 export class ObservedStream extends CallDecorator<StreamCall> implements StreamCall {
   constructor(
     call: StreamCall,

@@ -14,15 +14,14 @@ import {
 } from './forwarding-errors.js'
 import type { TargetResolver } from './target-resolver.js'
 
-/** Larger calls use the data lane, so that they do not delay small messages. */
+/** Calls larger than this use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
 /** Charged to the retry buffer for each message, so that the number of empty messages is bounded too. */
 const MESSAGE_OVERHEAD_BYTES = 128
 
 /**
- * A call with a single response. Its request messages are retained until the response arrives. If the leader is known not to have executed
- * the call, they are resent to the next leader. If the call is served locally, the service receives this object in place of the client's
- * call.
+ * A call with a single response. Its request messages are retained until the response arrives. If it is certain that the leader did not
+ * execute the call, the messages are resent to the next leader. A local service receives this object in place of the client's call.
  */
 export abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
   readonly #forwarding: ForwardingContext
@@ -47,7 +46,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
   protected abstract serve(): void
   protected abstract respond(message: Buffer): void
 
-  /** Called when the outcome is unknown. Returns whether the call can be retried anyway. */
+  /** Called when an attempt ends with an unknown outcome. Returns whether the call can be retried anyway. */
   protected prepareRetry(_unknown: unknown): boolean {
     return false
   }
@@ -163,7 +162,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     else this.finish(error)
   }
 
-  /** Handles a failure that guarantees that the call was not executed, which makes it safe to retry on the next leader. */
+  /** Handles a rejection. The call is guaranteed not to have been executed, so it is safe to retry on the next leader. */
   #onRejected(node: string, error: unknown): void {
     if (isNoLeader(error) && !this.search.hasMovedFrom(node)) this.finish(error)
     else this.#scheduleRetry(node, error)

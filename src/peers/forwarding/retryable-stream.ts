@@ -22,8 +22,8 @@ export function retryableClientStream(
 }
 
 /**
- * A client stream that is committed by its half-close. It is therefore forwarded to a peer either completely or not at all. If the call is
- * served locally, the service receives each message immediately.
+ * A client stream whose messages are committed when the client half-closes it. The stream is therefore forwarded to a peer only once it is
+ * complete. A local service receives each message immediately.
  */
 class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, StreamListener {
   protected readonly messages: Buffer[] = []
@@ -102,7 +102,7 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
     return true
   }
 
-  /** Reports the original unknown outcome, because a retry's error such as "no leader" would wrongly imply that nothing was stored. */
+  /** If an earlier attempt had an unknown outcome, reports that error. A later "no leader" would wrongly imply that nothing was stored. */
   protected override finish(error: unknown): void {
     super.finish(this.#unknown === undefined || this.#repeatable?.isVerdict(error) ? error : this.#unknown)
   }
@@ -114,7 +114,7 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
       for (const message of this.messages) service.onMessage(message)
       if (!this.isEnded) service.onHalfClose()
     } catch (error) {
-      // Let the service release its resources. A call that is not wrapped for retries does the same when the service throws.
+      // Cancel the call so that the service releases its resources. An unwrapped call is also cancelled when its service throws.
       this.#service = undefined
       service.onCancel()
       throw error

@@ -31,7 +31,7 @@ export function routedStream(
 /** A call with a stream of responses. Its first message determines which node serves it, which may be the local node. */
 class RoutedStream implements StreamListener {
   #target: StreamListener | undefined
-  /** Messages received before a node was chosen. A server stream retains its request so that it can be retried on another node. */
+  /** Messages received before a node was chosen. A server stream keeps its request here, in case the call is retried on another node. */
   #early: Buffer[] = []
   #isSearching = false
   #isHalfClosed = false
@@ -116,7 +116,7 @@ class RoutedStream implements StreamListener {
     this.#target = undefined
     this.#stopWatching?.()
     this.#isSearching = true
-    // Messages that still arrive are buffered, bounded by the stream's flow-control window.
+    // Messages that arrive during the pause are buffered. The stream's flow-control window bounds their size.
     this.call.pause()
     const isScheduled = this.search.scheduleRetry(rejectedBy, () => {
       if (!this.#isEnded) this.#guarded(() => this.#route())
@@ -124,7 +124,7 @@ class RoutedStream implements StreamListener {
     if (!isScheduled) this.call.fail(reason)
   }
 
-  /** Fails the call if the service throws. These tasks run asynchronously, so nothing else would catch the error. */
+  /** Runs `task` and fails the call if it throws. The task runs asynchronously, so nothing else would catch the error. */
   #guarded(task: () => void): void {
     try {
       task()
@@ -135,9 +135,11 @@ class RoutedStream implements StreamListener {
   }
 
   /**
-   * Returns a view of the call that ends when the stream should move to another node, so that the client reopens it. A stream moves if it
-   * reads from the leader and the leader changes, if the local replica stops following the leader, or if this node shuts down while
-   * proxying it.
+   * Wraps the call so that it ends when the stream should move to another node. The client then reopens the stream. A stream must move
+   * when:
+   * - it reads from the leader, and the leader changes;
+   * - it reads from the local replica, and that replica stops following the leader;
+   * - this node is proxying it and shuts down.
    */
   #watched(node: string): StreamCall {
     const { watcher, proxied, routes } = this.search.forwarding

@@ -45,7 +45,7 @@ export class StreamProxy implements StreamListener {
   }
 }
 
-/** Tracks the streams that this node proxies to peers, so that they can be ended on shutdown. No local service would end them. */
+/** Tracks the streams that this node proxies to peers. No local service owns them, so this class ends them on shutdown. */
 export class ProxiedStreams {
   readonly #ends = new Set<() => void>()
   #isStopping = false

@@ -8,7 +8,7 @@ const RETRY_MS = 100
 export class TargetResolver {
   /** The deadline for retries. It is set when a node first rejects the call, or when a lookup first finds no node. */
   #deadlineMs: number | undefined
-  /** A node that was resolved but not used yet. It is cached because each lookup advances the round-robin among replicas. */
+  /** The result of a lookup that has not been used yet. It is cached because every lookup advances the round-robin over the replicas. */
   #next: string | undefined
 
   constructor(

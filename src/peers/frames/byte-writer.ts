@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { writeVarint } from '../../wire/index.js'
 
 const VARINT_BYTES_MAX = 8
-/** With `gathers`, buffers of at least this size are referenced instead of copied. */
+/** If the `gathers` option is set, buffers of at least this size are referenced instead of copied. */
 const GATHER_BYTES_MIN = 64 * 1024
 
 /** Appends numbers and bytes to a buffer, which grows if the initial capacity turns out to be too small. */

@@ -35,8 +35,8 @@ export interface Welcome {
 }
 
 /**
- * Reports that the addressed group members are not on this node. If `members` is empty, the caller reached a different node or incarnation
- * than it asked for.
+ * Tells the caller that the group members it addressed are not on this node. If `members` is empty, the caller has reached the wrong node
+ * or the wrong incarnation.
  */
 export interface GoneNotice {
   readonly node: string
@@ -116,7 +116,7 @@ export function decodeWelcome(body: ByteReader): Welcome {
   return { node, incarnation, proof: body.text(NONCE_BYTES_MAX, 'a proof') || undefined }
 }
 
-/** Encodes the listener's request that the caller prove its knowledge of the internal token. */
+/** Encodes a challenge, with which the listener asks the caller to prove that it knows the internal token. */
 export function encodeChallenge(nonce: string): Buffer {
   const writer = beginFrame(FrameKind.challenge, 64)
   writer.text(nonce)
@@ -127,7 +127,7 @@ export function decodeChallenge(body: ByteReader): string {
   return body.text(NONCE_BYTES_MAX, 'a nonce')
 }
 
-/** Encodes one proof for each of the caller's tokens. There are two during token rotation. */
+/** Encodes one proof for each of the caller's tokens. A caller has two tokens during token rotation. */
 export function encodeProofs(proofs: readonly string[]): Buffer {
   const writer = beginFrame(FrameKind.proof, 160)
   writer.varint(proofs.length)

@@ -37,7 +37,7 @@ export class FrameReader {
         at += length
         this.onFrame(bytes, at - length, at)
       } else {
-        // Neither zero-filled nor pooled, so pages cost no memory until they are written.
+        // The buffer is neither zero-filled nor pooled, so its pages use no physical memory until they are written.
         this.#partial = Buffer.allocUnsafeSlow(length)
         this.#filled = 0
       }
@@ -62,7 +62,7 @@ export class FrameReader {
   }
 }
 
-/** Returns whether a length prefix is really a TLS handshake or alert record header (RFC 8446 §5.1). No valid frame is that long. */
+/** Returns whether the four bytes are a TLS handshake or alert header (RFC 8446 §5.1). As a length, they would exceed any valid frame. */
 function isTls(length: number): boolean {
   const start = Math.floor(length / 0x10000)
   return start === 0x1603 || start === 0x1503

@@ -2,9 +2,9 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Hello } from './control-frames.js'
 
 /**
- * The handshake data over which each node computes an HMAC, to prove that it knows the internal token without sending the token. The data
- * is unique to the connection, which prevents replay. With TLS, channel binding also prevents relaying. Without TLS, a man in the middle
- * can relay the handshake and then impersonate either node.
+ * The handshake data that each node signs with an HMAC. The HMAC proves that the node knows the internal token without revealing it. The
+ * data is unique to the connection, which prevents replay. With TLS, channel binding also prevents relaying. Without TLS, a man in the
+ * middle can relay the handshake and then impersonate either node.
  */
 export interface HandshakeTranscript {
   readonly hello: Hello

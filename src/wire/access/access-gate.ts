@@ -21,7 +21,7 @@ export interface Identity {
   readonly name: string
   /** Hash of the token or password that the caller presented. Changing that token or password invalidates this identity. */
   readonly shown?: string | undefined
-  /** Roles as `ROLE@context`. Set if other nodes cannot look up the caller. A forwarded call carries `id`, `name` and `roles`. */
+  /** Roles as `ROLE@context`. Set this if other nodes cannot look up the caller. A forwarded call carries `id`, `name` and `roles`. */
   readonly roles?: readonly string[] | undefined
 }
 
@@ -46,7 +46,7 @@ export interface AccessGate {
   identify(credentials: Credentials): Identity | Promise<Identity>
   /** Authenticates a user by name and password. Asynchronous because password hashing is slow. */
   login(name: string, password: string, from: string): Promise<Identity>
-  /** Returns whether the identity is still valid and may perform the operation in `context`, or in any context if that is undefined. */
+  /** Returns whether the identity is still valid and may perform the operation in `context`. An undefined `context` means any context. */
   may(identity: Identity, operation: Operation, context: string | undefined): boolean
   /** Like `may`, but throws AXONIQ-1001 instead of returning false. The error message lists the roles that would grant access. */
   check(identity: Identity, operation: Operation, context: string | undefined): void

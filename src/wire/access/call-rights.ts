@@ -2,7 +2,7 @@ import { ServerError } from '../server-error.js'
 import type { AccessGate, Identity } from './access-gate.js'
 import type { Operation } from './operation.js'
 
-/** The permissions of the caller of one call. Services use it to authorize each context that a request names. */
+/** The caller's permissions for one call. Services use them to authorize access to each context that is named in a request. */
 export class CallRights {
   constructor(
     private readonly gate: Pick<AccessGate, 'may' | 'check' | 'hold' | 'rolesOf'>,
@@ -10,7 +10,7 @@ export class CallRights {
     private readonly operation: Operation
   ) {}
 
-  /** Whether the caller is authenticated; always false when access control is disabled. Implies nothing about permissions. */
+  /** Whether the caller is authenticated, regardless of its permissions. Always false when access control is disabled. */
   get isIdentified(): boolean {
     return this.identity !== ANONYMOUS
   }
@@ -20,12 +20,15 @@ export class CallRights {
     return this.gate.rolesOf?.(this.identity) ?? this.identity.roles ?? []
   }
 
-  /** Returns whether the caller may perform `operation` (default: the call's own) in `context`, or in any context if that is undefined. */
+  /**
+   * Returns whether the caller may perform `operation` in `context`. If `context` is undefined, permission in any context suffices.
+   * `operation` defaults to that of the call.
+   */
   may(context: string | undefined, operation = this.operation): boolean {
     return this.gate.may(this.identity, operation, context)
   }
 
-  /** Throws AXONIQ-1001 unless the caller may perform the call's operation in `context`, or in any context if undefined. */
+  /** Like `may` for the call's own operation, but throws AXONIQ-1001 instead of returning false. */
   check(context: string | undefined): void {
     this.gate.check(this.identity, this.operation, context)
   }
@@ -72,6 +75,6 @@ export function anonymousRights(gate: AccessGate | undefined): CallRights {
 /** The operation and context for which the forwarding node authorized a call. */
 export interface AuthorizedCall {
   readonly operation: Operation
-  /** The context of the call, or undefined if the request names its contexts and the service authorizes each one. */
+  /** The context of the call. Undefined if the contexts are named in the request, in which case the service authorizes each of them. */
   readonly context: string | undefined
 }

@@ -2,16 +2,16 @@ import { ServerError } from '../server-error.js'
 import type { AccessGate, Identity } from './access-gate.js'
 import { ALL_RIGHTS, type AuthorizedCall, CallRights, NO_RIGHTS } from './call-rights.js'
 
-/** Maximum size of an encoded caller. Nodes of every version close the connection if they receive a larger caller. */
+/** Maximum size of an encoded caller identity. Nodes of every version close the connection if they receive a larger one. */
 export const CALLER_BYTES_MAX = 4096
 
 const ENCODED_ANONYMOUS = serializeIdentity(NO_RIGHTS.identity)
 const encoded = new WeakMap<Identity, string>()
 
 /**
- * Encodes the caller for a forwarded call: its `Identity` as JSON, without secrets, or an empty string if access control is disabled. If
- * the roles exceed `CALLER_BYTES_MAX`, only those for the call's context are included, so forwarding can reduce a caller's rights but never
- * extend them.
+ * Encodes the caller's `Identity` as JSON, without secrets, for a forwarded call. Returns an empty string if access control is disabled. If
+ * the result would exceed `CALLER_BYTES_MAX`, only the roles for the call's context are included. Forwarding can therefore reduce a
+ * caller's rights, but never extend them.
  */
 export function encodeCaller({
   rights,
@@ -36,7 +36,7 @@ export function encodeCaller({
 
 /**
  * Returns the rights for a call that another node authorized and forwarded. Pass this node's `gate` even if access control is disabled
- * here. Version 0.2.0 sends no caller, so its calls are limited to the operation and context that the forwarding node authorized.
+ * here. Version 0.2.0 sends no caller identity, so its calls get rights only for the operation and context that it authorized.
  */
 export function forwardedRights(
   caller: string | undefined,

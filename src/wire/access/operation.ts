@@ -24,10 +24,10 @@ export const OPERATIONS = {
   GET_FIRST_TOKEN: READING,
   GET_LAST_TOKEN: READING,
   GET_TOKEN_AT: READING,
-  /** Axon Server publishes no names for the two operations on the tags of stored events. */
+  /** The next two operations access the tags of stored events. Axon Server does not document names for them. */
   CHANGE_TAGS: ['PUBLISH_EVENTS', 'USE_CONTEXT'],
   GET_TAGS: ['READ_EVENTS', 'USE_CONTEXT'],
-  /** Axon Server publishes no names for these two operations. Opening a persistent stream requires LIST_EVENTS. */
+  /** Axon Server does not document names for the next two operations. Opening a persistent stream requires LIST_EVENTS. */
   CHANGE_PERSISTENT_STREAM: PROCESSORS,
   LIST_PERSISTENT_STREAMS: ['ADMIN', 'CONTEXT_ADMIN', ...READING],
   SEARCH_EVENTS: READING,

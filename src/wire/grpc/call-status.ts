@@ -27,7 +27,7 @@ export function toCallStatus(error: unknown): CallStatus {
   }
 }
 
-/** Truncates the text to fit in the trailers, and replaces lone surrogates left by the truncation or by a handler. */
+/** Truncates the text to fit in the trailers. Also replaces lone surrogates, which can come from the truncation or from a handler. */
 function truncateDescription(text: string): string {
   const short =
     text.length <= DESCRIPTION_CHARACTERS_MAX ? text : `${text.slice(0, DESCRIPTION_CHARACTERS_MAX - 1)}…`

@@ -2,7 +2,7 @@ import { token } from '../../kernel/index.js'
 import { ServerError } from '../server-error.js'
 import type { GrpcMethod } from './service-api.js'
 
-/** The kind of traffic that a call carries. Backup nodes serve events, but by default not messages (commands and queries). */
+/** The kind of traffic that a call carries. `messages` means commands and queries. By default, backup nodes serve only `events`. */
 export type TrafficKind = 'messages' | 'events'
 
 /** Decides which contexts clients may use on this node. If no plugin provides it, all contexts are allowed. */

@@ -15,7 +15,7 @@ export interface LocalCaller {
 /** Invokes this node's gRPC methods in-process, with the same authorization, interceptors and forwarding as a client's call. */
 export interface LocalCalls {
   /**
-   * Calls a method and yields its encoded responses. The requests are sent when iteration starts, followed by a half-close unless the
+   * Calls a method and yields its encoded responses. The requests are sent when iteration starts. The call is then half-closed, unless the
    * method is bidirectional. A slow consumer applies backpressure to the service. Iteration throws if the call fails, and breaking out of
    * the loop cancels the call.
    */
@@ -25,7 +25,7 @@ export interface LocalCalls {
 export const LocalCalls = token<LocalCalls>('wire/LocalCalls@1')
 
 /**
- * An extension point for HTTP routes that translate to the gRPC methods of the contributing plugin. The routes exist only on nodes that run
- * the `rest-messages` plugin, which serves them.
+ * An extension point through which a plugin exposes its gRPC methods as HTTP routes. The `rest-messages` plugin serves these routes, so
+ * they exist only on nodes that run it.
  */
 export const LocalCallRoutes = token<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')

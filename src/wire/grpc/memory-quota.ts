@@ -1,8 +1,8 @@
 const GUARANTEED_BYTES_MAX = 64 * 1024
 
 /**
- * A memory limit shared by all callers. Each caller is guaranteed a small allowance even when the limit is reached, so that one client that
- * never ends its calls cannot starve the others.
+ * A memory limit shared by all callers. Each caller is guaranteed a small allowance even when the limit is reached. A client that never
+ * ends its calls therefore cannot starve the others.
  */
 export class MemoryQuota {
   #usedBytes = 0
@@ -17,7 +17,7 @@ export class MemoryQuota {
     return this.#usedBytes
   }
 
-  /** Reserves bytes for a caller, or returns false if that would exceed the limit. If the quota is empty, any size is accepted. */
+  /** Reserves bytes for a caller, or returns false if that would exceed the limit. If nothing is reserved yet, any size is accepted. */
   tryAcquire(caller: string, bytes: number): boolean {
     const isFull = this.#usedBytes > 0 && this.#usedBytes + bytes > this.bytesMax
     if (isFull && (this.#held.get(caller) ?? 0) + bytes > this.#guaranteedBytes) return false

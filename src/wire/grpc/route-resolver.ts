@@ -8,8 +8,8 @@ export interface RouteResolver {
   /** Name of this node. */
   readonly node: string
   /**
-   * Returns the name of the node that serves the route, possibly this node, or undefined if there currently is none. For `store`, that is
-   * this node if its replica is up to date, and otherwise a connected primary chosen round-robin.
+   * Returns the name of the node that serves the route, or undefined if there currently is none. The `store` route resolves to this node if
+   * the local replica is up to date. Otherwise it resolves to a connected primary, chosen round-robin.
    */
   nodeFor(context: string, route: CallRoute): string | undefined
   /** Resolves when the result of `nodeFor` for the context may have changed, or after `timeoutMs`. */

@@ -17,7 +17,7 @@ export interface CallMetadata {
 export interface ServerCall {
   readonly path: string
   readonly metadata: CallMetadata
-  /** Taken from the `axoniq-context` or `context` header, or else `default`. The context exists, unless the method sets `anyContext`. */
+  /** The value of the `axoniq-context` or `context` header, or `default`. The context is known to exist, unless `anyContext` is set. */
   readonly context: string
   /** The caller's permissions, which are preserved when the call is forwarded. Unrestricted if access control is disabled. */
   readonly rights: CallRights
@@ -36,11 +36,11 @@ export interface UnaryCall extends ServerCall {
 }
 
 export interface StreamCall extends ServerCall {
-  /** Sends one message. Returns false if the send buffer is full: the message is still sent, but wait for `onDrain` before the next. */
+  /** Sends one message. Returns false if the send buffer is full. The message is still sent, but wait for `onDrain` before sending more. */
   write(message: Buffer): boolean
   /** Bytes written but not yet sent, if known. For a forwarded call, this covers all calls on the same peer connection. */
   readonly unsentBytes?: number | undefined
-  /** Charges memory that the service retains for this call to the connection's budget. A negative value releases it. */
+  /** Charges `bytes` to the connection's memory budget, for data that the service retains for this call. A negative value releases them. */
   occupy?(bytes: number): void
   /** Completes the call with status OK. */
   end(): void
@@ -64,7 +64,7 @@ export interface StreamListener {
 interface MethodBase {
   /** The method path, as `/package.Service/Method`. */
   readonly path: string
-  /** Skips checking the call's context, because the request names its own contexts. The service must check `rights` for each of them. */
+  /** If set, the call's context is not checked. The contexts are named in the request, and the service must check `rights` for each. */
   readonly anyContext?: boolean
   /** Which node of the cluster serves the method. Defaults to the node that received the call. */
   readonly place?: CallRoute
@@ -80,11 +80,11 @@ export interface UnaryMethod extends MethodBase {
 /** A streaming method. A server-streaming call receives its request as the only message, followed by `onHalfClose`. */
 export interface StreamMethod extends MethodBase {
   readonly kind: 'clientStream' | 'serverStream' | 'bidiStream'
-  /** Returns the context named in the first message. If non-empty, it overrides the headers, including for authorization. */
+  /** Extracts the context from the first message. A non-empty result overrides the headers, and is also used for authorization. */
   contextOf?(first: Buffer): string
   /** Returns the route for a call based on its first message. Takes precedence over `place`. */
   placeOf?(first: Buffer): CallRoute
-  /** Returns an error if a client stream has grown too large. Also called on a node that buffers the stream in order to forward it. */
+  /** Returns an error if a client stream has grown too large. A forwarding node also calls this while it buffers the stream. */
   refuseSize?(messages: number, bytes: number): ServerError | undefined
   /** Makes a client stream retryable when its outcome is unknown. Called when the client's call arrives. */
   repeatable?(call: ServerCall): IdempotentRetry
@@ -95,7 +95,7 @@ export interface StreamMethod extends MethodBase {
   open(call: StreamCall): StreamListener
 }
 
-/** The responses that a client must receive before its stream fails, even if the node that was serving the stream is lost. */
+/** Tracks the responses that a client must receive before its stream fails. They are sent even if the serving node is lost. */
 export interface FinalResponses {
   /** Observes each response that is sent to the client. */
   note(response: Buffer): void

@@ -1,15 +1,15 @@
 import { token } from '../../kernel/index.js'
 
 /**
- * The pages that browsers get at `/` and `/login`. The `rest` plugin owns both paths, because it also uses them for load balancer probes
- * and password checks. Scripts, styles and data are ordinary `HttpRoutes`, which the pages reference by relative URLs.
+ * Provides the HTML pages at `/` and `/login`. The `rest` plugin owns both paths, because it also uses them for load balancer probes and
+ * password checks. Scripts, styles and data are served by ordinary `HttpRoutes`, and the pages refer to them by relative URLs.
  */
 export interface BrowserPages {
   /** The Content-Security-Policy header for both pages. */
   readonly policy: string
   /** Returns the HTML of `/`. */
   start(): string
-  /** Returns an HTML form that posts `username` and `password` to `login`. `message` is plain text about the last attempt, if any. */
+  /** Returns an HTML form that posts `username` and `password` to `login`. `message` is plain text that explains a previous attempt. */
   login(message: string): string
 }
 

@@ -20,8 +20,8 @@ type RouteResponse<Declared> = HttpResponse<
 >
 
 /**
- * The argument of `defineRoute`. `params`, `query` and `headers` are object schemas with one property per parameter. The `description`
- * and the first of the `examples` of each parameter, and of `body`, appear in the OpenAPI document.
+ * The argument of `defineRoute`. `params`, `query` and `headers` are object schemas with one property per parameter. The OpenAPI document
+ * shows the `description` and the first example of each parameter and of `body`.
  */
 export interface RouteDefinition<Params, Query, Body, Declared>
   extends Omit<HttpRoute, 'description' | 'handle'>,
@@ -29,7 +29,7 @@ export interface RouteDefinition<Params, Query, Body, Declared>
   readonly params?: Params
   /**
    * A parameter with a `default` is optional for the client, and always present for the handler. An empty value for an optional parameter
-   * is treated as absent, unless the parameter is an unconstrained string without a default.
+   * is treated as absent. The exception is a string parameter that has neither constraints nor a default.
    */
   readonly query?: Query
   /** Headers are validated and documented, but not converted: the handler receives the raw values. */
@@ -40,15 +40,15 @@ export interface RouteDefinition<Params, Query, Body, Declared>
   readonly bodyType?: string
   /** The responses by HTTP status. They are documented and type-checked, but not validated at run time. */
   readonly responses: Declared
-  /** May throw a `BadRequest`, or a `ServerError`, whose code determines the status. */
+  /** May throw a `BadRequest` or a `ServerError`. The code of a `ServerError` determines the HTTP status. */
   handle(
     request: RouteRequest<Params, Query, Body>
   ): RouteResponse<Declared> | Promise<RouteResponse<Declared>>
 }
 
 /**
- * Defines an HTTP route for the `HttpRoutes` extension point. The route's schemas validate the request, type the handler, and document the
- * route in OpenAPI. Build them with `Type`, or write plain JSON Schema if you need no type inference. Each schema is compiled on first use.
+ * Defines an HTTP route for the `HttpRoutes` extension point. The route's schemas are used for request validation, the handler's types and
+ * the OpenAPI document. Build them with `Type`, or write plain JSON Schema if you need no type inference. Each is compiled on first use.
  */
 export function defineRoute<
   Params extends JsonSchema,

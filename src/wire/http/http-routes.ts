@@ -18,11 +18,11 @@ export interface HttpEndpoint {
 
 export const HttpEndpoint = token<HttpEndpoint>('wire/HttpEndpoint@1')
 
-/** An HTTP route as plain data, independent of any HTTP library. `defineRoute` builds one from schemas and types its handler. */
+/** An HTTP route as plain data, independent of any HTTP library. Use `defineRoute` to build one with a typed handler. */
 export interface HttpRoute {
   /** A GET route also serves HEAD. */
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE' | 'OPTIONS'
-  /** Relative to the server's context path. `:name` matches one segment, and a trailing `*` the rest: `/v1/moons/:name`, `/files/*`. */
+  /** Relative to the server's context path, as in `/v1/moons/:name` or `/files/*`. `:name` matches one segment; `*` matches the rest. */
   readonly path: string
   /**
    * The operation that the caller must be permitted to perform in the request's `context`. It is checked before the body is read.
@@ -32,13 +32,13 @@ export interface HttpRoute {
   /** Admits callers who have the permission in any context. The handler must then check `rights` for each context that it uses. */
   readonly anyContext?: boolean
   /**
-   * Applies Axon Server's rule for administration routes. The caller needs the permission in every context that is listed, comma-separated,
-   * in the query or the `AxonIQ-Context` header. If no context is listed, the caller needs it in `_admin`, or in any context for a GET
-   * request. A `:context` in the path is ignored.
+   * Applies Axon Server's rule for administration routes. The query string or the `AxonIQ-Context` header may hold a comma-separated list
+   * of contexts, and the caller needs the permission in each of them. Without a list, a GET request needs the permission in any context,
+   * and other requests need it in `_admin`. A `:context` in the path is ignored.
    */
   readonly adminContext?: boolean
   readonly description?: RouteDescription
-  /** May throw a `BadRequest`, or a `ServerError`, whose code determines the status. Any other error is logged and results in status 500. */
+  /** May throw a `BadRequest` or a `ServerError`, which determines the HTTP status. Any other error is logged and results in status 500. */
   handle(request: HttpRequest, input: RouteInput): HttpResponse | Promise<HttpResponse>
 }
 
@@ -55,7 +55,10 @@ export interface HttpRequest {
   readonly query: URLSearchParams
   /** The request headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
-  /** The first of: `:context` in the path, the `context` parameter, the `AxonIQ-Context` header, `default`. The context may not exist. */
+  /**
+   * Taken from `:context` in the path, the `context` parameter or the `AxonIQ-Context` header, in that order. Defaults to `default`. The
+   * context is not guaranteed to exist.
+   */
   readonly context: string
   readonly rights: CallRights
   /** The caller's IP address. */
@@ -72,7 +75,7 @@ export interface HttpRequest {
 export interface RouteInput {
   /** The path parameters, converted to the types of their schemas. */
   readonly params: Readonly<Record<string, unknown>>
-  /** The described query parameters, converted to the types of their schemas, with defaults applied. */
+  /** The query parameters that the route declares, converted to the types of their schemas. Defaults have been applied. */
   readonly query: Readonly<Record<string, unknown>>
   /** The parsed JSON body, without the optional members that were `null`. Undefined if the route describes no JSON body. */
   readonly body: unknown

@@ -25,7 +25,7 @@ export interface ParameterDescription {
   readonly description: string
   /** Path parameters are always required. */
   readonly required?: boolean
-  /** The schema of the converted value: `{ type: 'integer' }` matches `?limit=10`. */
+  /** The schema applies to the value after type conversion. For example, `{ type: 'integer' }` matches `?limit=10`. */
   readonly schema: JsonSchema
   readonly example?: unknown
 }

@@ -28,7 +28,7 @@ export interface ConnectionOptions extends LivenessOptions, StreamManagerOptions
   readonly nowMs: () => number
 }
 
-/** Threshold for a tiny flow-control window. A client can keep its window tiny to force a response into many small frames. */
+/** A flow-control window below this size counts as tiny. An attacker can keep its window tiny to split a response into many frames. */
 const TINY_WINDOW_BYTES = 64
 
 /**
@@ -83,7 +83,7 @@ export class Http2Connection implements MemoryConsumer {
     if (!this.#isClosed) this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
 
-  /** Processes bytes read from the socket. A protocol violation sends GOAWAY and closes the connection. */
+  /** Processes bytes read from the socket. On a protocol violation, sends GOAWAY and closes the connection. */
   receive(chunk: Buffer): void {
     if (this.#isClosed) return
     this.#liveness.hasReceived = true
@@ -109,7 +109,7 @@ export class Http2Connection implements MemoryConsumer {
     if (!this.#isClosed) this.scheduler.run()
   }
 
-  /** Reports that the socket has closed, which aborts all open streams. */
+  /** Reports that the socket has closed. All open streams are aborted. */
   lost(): void {
     this.options.memory.consumers.delete(this)
     this.#isClosed = true
@@ -127,7 +127,7 @@ export class Http2Connection implements MemoryConsumer {
 
   /**
    * Sends a PING and runs `task` when it is acknowledged. By then, everything that the client sent before it received the PING has arrived.
-   * Calls that arrive together share one PING.
+   * Tasks that are added before the next write share one PING.
    */
   afterRoundTrip(task: () => void): void {
     const { writes } = this.#output
@@ -144,7 +144,7 @@ export class Http2Connection implements MemoryConsumer {
     if (this.#isClosed || this.#isDraining) return
     this.#isDraining = true
     this.#goAway(WINDOW_BYTES_MAX, ErrorCode.NO_ERROR, '')
-    // Wait one round trip, so that requests the client sent before it received GOAWAY are still served.
+    // The client may send more requests before it receives GOAWAY. Wait one round trip so that they are still served.
     const end = () => {
       if (this.#isClosed) return
       this.#streams.lastIdMax = this.#streams.lastId
@@ -200,7 +200,7 @@ export class Http2Connection implements MemoryConsumer {
     const { streamWindowBytes } = this.scheduler
     applySettings(frame, this.scheduler)
     const change = this.scheduler.streamWindowBytes - streamWindowBytes
-    // Acknowledge before sending more data, so that the client knows the new window size applies to it (RFC 9113 §6.5.3).
+    // Acknowledge first, so that the client knows that the data which follows uses the new window size (RFC 9113 §6.5.3).
     this.#output.begin(0, FrameType.SETTINGS, Flag.ACK, 0)
     if (change !== 0) this.#streams.adjustAllWindows(change)
   }
@@ -223,7 +223,7 @@ export class Http2Connection implements MemoryConsumer {
     this.scheduler.run()
   }
 
-  /** Returns the send window. Tiny updates to a large window are not a flood: C, C++ and Python clients send them routinely. */
+  /** Returns the send window, for flood detection. Tiny updates to a large window are normal for C, C++ and Python clients. */
   #windowOf(streamId: number): number {
     if (streamId === 0) return this.scheduler.windowBytes
     return this.#streams.streams.get(streamId)?.sendWindowBytes ?? WINDOW_BYTES_MAX
@@ -240,7 +240,7 @@ export class Http2Connection implements MemoryConsumer {
     bytes.copy(this.#output.bytes, at, from, to)
   }
 
-  /** Closes the connection if the client triggers acknowledgments without reading them, which would exhaust our memory. */
+  /** Closes the connection if the client keeps triggering acknowledgments but does not read them. They would otherwise exhaust memory. */
   #checkUnread(): void {
     const { unsentBytesMax, unsentControlBytesMax } = this.options.limits
     if (this.#output.unsentBytes > unsentBytesMax + unsentControlBytesMax) this.#close('unread')
@@ -260,7 +260,7 @@ export class Http2Connection implements MemoryConsumer {
     bytes.write(reason, at + 8, 'latin1')
   }
 
-  /** `reason` is omitted for a graceful shutdown, which is not counted. */
+  /** Closes the connection and counts the `reason` in the metrics. A graceful shutdown has no `reason` and is not counted. */
   #close(reason?: EndReason): void {
     if (reason !== undefined) this.options.counters.ended[reason]++
     this.#isClosed = true

@@ -91,7 +91,7 @@ export class FrameReader implements Frame {
     return false
   }
 
-  /** Drops the reference to the last chunk, which is large, because the connection may now be idle for a long time. */
+  /** Drops the reference to the last chunk. The chunk may be large, and the connection may now be idle for a long time. */
   #releaseChunk(): void {
     this.#chunk = EMPTY
     this.#at = 0
@@ -120,9 +120,7 @@ export class FrameReader implements Frame {
     return length
   }
 
-  /**
-   * Consumes the preface. Throws at the first wrong byte, because a client of another protocol may wait for a reply before sending more.
-   */
+  /** Consumes the preface. Throws at the first wrong byte, because a non-HTTP/2 client may send only a few bytes and then wait. */
   #takePreface(): boolean {
     while (this.#at < this.#chunk.length) {
       if (this.#chunk[this.#at] !== PREFACE[this.#partialBytes])

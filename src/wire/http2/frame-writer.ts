@@ -28,7 +28,7 @@ export interface ByteSink {
   end(): void
 }
 
-/** While earlier writes are pending, output below this size is copied, so that the large pooled buffer can be released at once. */
+/** If earlier writes are still pending, output below this size is copied. The large pooled buffer can then be released immediately. */
 const SMALL_BYTES = 4096
 
 /** Buffers the frames produced in one event loop iteration, so that they are sent in a single write. */
@@ -38,7 +38,7 @@ export class FrameWriter {
   /** Number of writes to the sink so far. */
   writes = 0
   #length = 0
-  /** Offset of the last frame if it is a DATA frame that can be extended, otherwise -1. `#dataStreamId` is that frame's stream. */
+  /** Offset of the last frame if it is a DATA frame that can be extended, otherwise -1. That frame belongs to stream `#dataStreamId`. */
   #dataAt = -1
   #dataStreamId = 0
   #isScheduled = false

@@ -11,8 +11,9 @@ interface Entry {
 }
 
 /**
- * Caches recent header blocks that did not modify the HPACK dynamic table. Calls to the same method send an identical block of a few index
- * bytes, which decodes to the same fields as long as the table is unchanged. Comparing a block is several times cheaper than decoding it.
+ * Caches the decoded form of recent header blocks that did not modify the HPACK dynamic table. Repeated calls to a method send the same
+ * short block. As long as the table is unchanged, that block decodes to the same fields. Comparing it is several times cheaper than
+ * decoding it.
  */
 export class HeaderBlockCache {
   readonly #entries: Entry[] = []

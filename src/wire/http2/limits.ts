@@ -2,7 +2,7 @@ import { defaultNumber } from '../../kernel/index.js'
 
 /** Per-connection limits. README.md lists the attack that each one mitigates. */
 export interface Http2Limits {
-  /** SETTINGS_MAX_CONCURRENT_STREAMS. Streams that were reset but whose work is still running count too. */
+  /** SETTINGS_MAX_CONCURRENT_STREAMS. A stream that was reset still counts until its handler has finished. */
   readonly streamsMax: number
   /** SETTINGS_INITIAL_WINDOW_SIZE. With the HTTP/2 default of 64 KiB, a 2 ms round trip would cap a stream at 32 MB/s. */
   readonly streamWindowBytes: number
@@ -15,7 +15,7 @@ export interface Http2Limits {
   readonly streamBufferBytes: number
   /** Once this many bytes are unsent on the connection, further data is queued per stream. */
   readonly unsentBytesMax: number
-  /** Allowance on top of `unsentBytesMax` for unsent replies to PING, SETTINGS and invalid frames. */
+  /** Replies to PING, SETTINGS and invalid frames may exceed `unsentBytesMax` by this many bytes. */
   readonly unsentControlBytesMax: number
 }
 

@@ -16,7 +16,7 @@ export interface LivenessOptions {
 const STEP_MS_MAX = 200
 const CHECKS_MIN = 4
 
-/** Detects dead clients based on whether any data has arrived between periodic checks. */
+/** Detects dead clients by periodically checking whether any data has arrived. */
 export class Liveness {
   /** Whether the client's connection preface has arrived. */
   hasPreface = false
@@ -33,7 +33,7 @@ export class Liveness {
     private checkedMs: number
   ) {}
 
-  /** Returns `ping` if a keepalive PING is due, the reason if the connection must be closed, and otherwise undefined. */
+  /** Returns `ping` if a keepalive PING is due, or an `EndReason` if the connection must be closed. Otherwise returns undefined. */
   check(nowMs: number): 'ping' | EndReason | undefined {
     const { prefaceTimeoutMs, keepAliveMs, keepAliveTimeoutMs } = this.options
     if (this.hasReceived && this.hasPreface) {

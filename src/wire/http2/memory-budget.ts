@@ -1,6 +1,6 @@
 /** Estimated memory of an open request, excluding its headers. */
 const REQUEST_BYTES = 1024
-/** Eviction starts immediately if responses to open requests push memory usage above this multiple of `bytesMax`. */
+/** Eviction starts immediately if memory usage exceeds `bytesMax` by this factor. Responses to open requests can push it that high. */
 const CEILING_FACTOR = 4 / 3
 /** How long the budget may stay exhausted before eviction starts. */
 const FULL_MS_MAX = 2000
@@ -13,9 +13,9 @@ export interface MemoryConsumer {
 }
 
 /**
- * Limits the memory of all open requests on a server: their headers, their messages, and responses that clients have not read. Above
- * `bytesMax`, each connection can open requests only up to `guaranteedBytes`. If the budget stays exhausted or is exceeded by a third, the
- * connections that use the most memory are closed.
+ * Limits the memory of all open requests on a server: their headers, their messages, and responses that clients have not read. Once
+ * `bytesMax` is reached, a connection can open new requests only while it uses at most `guaranteedBytes`. If the budget stays exhausted or
+ * is exceeded by a third, the connections that use the most memory are closed.
  */
 export class MemoryBudget {
   readonly consumers = new Set<MemoryConsumer>()
@@ -32,7 +32,7 @@ export class MemoryBudget {
     return this.#bytes
   }
 
-  /** Charges a new request and returns its size, or 0 if the budget is exhausted. `connectionBytes` is what the connection uses now. */
+  /** Charges a new request and returns the bytes charged, or 0 if it is rejected. `connectionBytes` is the connection's current usage. */
   admit(headerBytes: number, connectionBytes: number): number {
     const bytes = REQUEST_BYTES + headerBytes
     if (this.isExhausted(connectionBytes + bytes)) return 0
@@ -45,7 +45,7 @@ export class MemoryBudget {
     this.#bytes += bytes
     if (this.#bytes <= this.bytesMax * CEILING_FACTOR || this.#isEvicting) return
     this.#isEvicting = true
-    // Deferred, because a service that is in the middle of a write does not expect its calls to end.
+    // Evict asynchronously, because a service may be in the middle of a write and does not expect its calls to end.
     queueMicrotask(() => this.#evict())
   }
 

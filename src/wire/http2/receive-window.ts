@@ -16,8 +16,9 @@ export class ReceiveWindow {
   }
 
   /**
-   * Restores the window, except for the `heldBytes` that are buffered for a paused listener, and returns the increment to send. Returns 0
-   * if the increment is too small to justify a WINDOW_UPDATE: less than half of the usable window, or a sixteenth of the full window.
+   * Restores the window and returns the increment to send. `heldBytes`, which are buffered for a paused listener, are not restored. Returns
+   * 0 if the increment is too small to justify a WINDOW_UPDATE. It must be at least half of the usable window and at least a sixteenth of
+   * the full window.
    */
   replenish(heldBytes: number): number {
     const bytes = this.#consumed - heldBytes

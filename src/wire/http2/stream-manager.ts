@@ -25,7 +25,9 @@ export interface StreamManagerOptions {
 
 /** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
 const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
-/** Number of client-closed streams to remember. A frame on such a stream is an error; other closed streams may still get late frames. */
+/**
+ * How many streams are remembered after the client closes them. A frame on one of these is an error; on other closed streams it is ignored.
+ */
 const ENDED_MAX = 32
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
@@ -38,7 +40,7 @@ export class StreamManager implements StreamOwner {
   memoryBytes = 0
   readonly #received: ReceiveWindow
   #heldBytes = 0
-  /** Number of closed streams whose work is still running. */
+  /** Number of closed streams whose handlers are still running. */
   #abandoned = 0
   readonly #blocks: HeaderBlockAssembler
   readonly #reader: RequestReader
@@ -154,7 +156,7 @@ export class StreamManager implements StreamOwner {
     this.#heldBytes -= stream.heldBytes
     this.memoryBytes -= stream.memoryBytes
     this.options.memory.change(-stream.memoryBytes)
-    // Send an update now: if this stream's buffered bytes exhausted the connection window, no further frame would arrive to trigger it.
+    // This stream may have exhausted the connection window. No further frame would then arrive to trigger an update, so send one now.
     if (stream.heldBytes > 0) this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
   }
 
@@ -267,7 +269,7 @@ export class StreamManager implements StreamOwner {
     stream.abort()
   }
 
-  /** Refuses a stream because memory ran out between its headers and its body. No body was processed, so the client can safely retry. */
+  /** Refuses a stream because memory ran out after its headers arrived. None of its body was processed, so the client can safely retry. */
   #refuseForMemory(stream: Http2Stream): void {
     this.#reject(stream.id, 'memory', ErrorCode.REFUSED_STREAM)
     stream.abort()

@@ -15,7 +15,7 @@ export interface StreamListener {
    * work for the stream continues, and call the stream's `release` once it is done.
    */
   onAbort(): boolean
-  /** Called after `write` returned false, once the buffer is at most half full. */
+  /** Called when the writer may continue after `write` returned false. By then, the buffer is at most half full. */
   onDrain(): void
 }
 
@@ -29,7 +29,7 @@ export interface StreamOwner {
   /** Reports a change in the number of received bytes that are buffered for a paused listener. */
   held(stream: Http2Stream, changeBytes: number): void
   reset(streamId: number, code: ErrorCode): void
-  /** Reports a change in the number of closed streams whose work is still running. */
+  /** Reports a change in the number of closed streams whose handlers are still running. */
   abandoned(change: 1 | -1): void
 }
 
@@ -47,7 +47,6 @@ export class Http2Stream implements Sender {
   /** Body bytes still expected according to `content-length`, or -1 if that header is absent. */
   expectedBytes = -1
   heldBytes = 0
-  /** Whether any DATA frame has arrived. */
   hasReceivedData = false
   /** Bytes that this stream has charged to the `MemoryBudget`. */
   memoryBytes = 0
@@ -119,7 +118,7 @@ export class Http2Stream implements Sender {
     }
   }
 
-  /** Charges memory that the listener retains until the stream closes. */
+  /** Charges memory that the listener retains to the budget. The charge is released when the stream closes. */
   occupy(bytes: number): void {
     if (!this.isClosed) this.owner.queued(this, bytes)
   }
@@ -139,13 +138,13 @@ export class Http2Stream implements Sender {
     if (this.listener?.onAbort()) this.abandon()
   }
 
-  /** Keeps counting this closed stream toward the concurrency limit until `release`, because its work is still running. */
+  /** Marks this closed stream as having a handler that is still running. It counts toward the concurrency limit until `release`. */
   abandon(): void {
     this.#isAbandoned = true
     this.owner.abandoned(1)
   }
 
-  /** Reports that the work of an abandoned stream has finished. */
+  /** Reports that the handler of an abandoned stream has finished. */
   release(): void {
     if (!this.#isAbandoned) return
     this.#isAbandoned = false

@@ -44,7 +44,7 @@ const EMPTY = Buffer.alloc(0)
 /** Makes writes to the metadata map throw. `ReadonlyMap` is not enforced at run time, and such writes would be silently lost. */
 const READ_ONLY = { set: throwReadOnly, delete: throwReadOnly, clear: throwReadOnly }
 
-/** A message that is edited by replacing individual fields in a copy, which preserves unknown fields and 64-bit integers exactly. */
+/** An intercepted message. Each edit replaces individual fields in a copy of its bytes, so unknown fields and int64 values stay exact. */
 export class EditableMessage<Head> implements InterceptedMessage<Head> {
   #bytes: Buffer
   #head: Head | undefined

@@ -84,7 +84,7 @@ export function createInterception(services: Services, settings: Settings): Inte
   })
 }
 
-/** Builds one chain per kind of message, which runs the interceptors in order. Throws if an interceptor has no hook method. */
+/** Builds one chain for each kind of message. A chain runs the interceptors in order. Throws if an interceptor has no hook method. */
 export function chainInterceptors(
   interceptors: readonly Interceptor[],
   options: InterceptionOptions
@@ -128,7 +128,7 @@ function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): Int
   }
 }
 
-/** Wraps a hook so that the message is rejected if the hook fails. Skipping the hook could store data that it was meant to remove. */
+/** Wraps a hook so that its failure rejects the message. Otherwise the server might store data that the hook was meant to remove. */
 function guarded<Head>(
   name: string,
   hook: Hook<Head>,
@@ -190,7 +190,7 @@ function scanEventHead(event: Buffer): InterceptedEventHead {
   }
 }
 
-/** Returns the header fields of a DCB event or snapshot, which has no aggregate. */
+/** Returns the header fields of a DCB event or snapshot. Neither belongs to an aggregate. */
 function dcbHead({
   identifier = '',
   timestamp

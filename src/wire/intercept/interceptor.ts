@@ -15,7 +15,7 @@ export interface Interceptor {
   snapshot?(message: InterceptedMessage<InterceptedEventHead>): void
   /** Called for each command, on the node that the sender is connected to. */
   command?(message: InterceptedMessage<ScannedCommand>): void
-  /** Like `command`, but for queries. For a subscription query, it is called on subscribing and for each initial-result request. */
+  /** Like `command`, but for queries. A subscription query triggers it when the client subscribes and on each initial-result request. */
   query?(message: InterceptedMessage<ScannedQuery>): void
 }
 
@@ -27,8 +27,8 @@ export interface InterceptedMessage<Head> {
   /** The sender's permissions. The sender's name is `rights.identity.name`. */
   readonly rights: CallRights
   /**
-   * The encoded `Event`, `Command` or `QueryRequest`, or in a DCB context the `Event` or `Snapshot` of dcb.proto. Do not modify the buffer,
-   * and copy any bytes that you retain.
+   * The encoded `Event`, `Command` or `QueryRequest`. In a DCB context, events and snapshots use the types from dcb.proto. Do not modify
+   * the buffer, and copy any bytes that you retain.
    */
   readonly bytes: Buffer
   readonly head: Head

@@ -2,8 +2,8 @@ import assert from 'node:assert'
 import { FieldReader, WireType } from './field-reader.js'
 
 /**
- * The field numbers of `oneof request` in each handler stream envelope, as a bit set. The key is the field number of `instruction_id`,
- * which is unique to each envelope type.
+ * For each envelope type of a handler stream, the field numbers of its `oneof request` as a bit set. Envelope types are keyed by the field
+ * number of their `instruction_id`, which is different in each type.
  */
 const REQUEST_FIELDS: Readonly<Record<number, number>> = {
   0: bits(1, 2, 3, 4), // query.SubscriptionQueryRequest, which has no instruction id
@@ -25,7 +25,7 @@ export interface Envelope {
   readonly instructionId: string
 }
 
-/** Scans the outer message of a handler stream, whose type is identified by the field number of its `instruction_id`. */
+/** Scans the outer message of a handler stream. `instructionIdField`, the field number of `instruction_id`, identifies its type. */
 export function scanEnvelope(bytes: Buffer, instructionIdField: number): Envelope {
   const known = REQUEST_FIELDS[instructionIdField]
   assert(known !== undefined, 'no handler stream envelope has instruction_id at this field number')

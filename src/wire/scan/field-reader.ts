@@ -76,7 +76,7 @@ export class FieldReader {
     const start = this.bytes()
     if (start === this.position) return ''
     const text = this.buffer.toString('utf8', start, this.position)
-    // Invalid bytes decode to U+FFFD, but that character can also appear legitimately, so check the bytes.
+    // Invalid UTF-8 decodes to U+FFFD. Valid text can contain that character too, so the bytes themselves must be checked.
     if (text.includes('\ufffd')) this.#checkUtf8(start)
     return text
   }
@@ -100,7 +100,7 @@ export class FieldReader {
     return this.int64() !== 0
   }
 
-  /** Reads an int64, clamped to the safe integer range, because clients send Long.MAX_VALUE to mean "no limit". */
+  /** Reads an int64 and clamps it to the safe integer range. Clamping is needed because clients send Long.MAX_VALUE for "no limit". */
   int64(): number {
     const first = this.buffer[this.position] as number
     if (first < 0x80 && this.position < this.end) {

@@ -1,6 +1,6 @@
 /**
- * Formats a double like Java's `Double.toString`, so that it compares equal to the tags of Java clients: with at least one fractional
- * digit, and as `d.dddEn` outside the range 10^-3 to 10^7.
+ * Formats a double like Java's `Double.toString`, so that the result can be compared with the tags of Java clients. The result has at least
+ * one fractional digit. Values outside the range 10^-3 to 10^7 are written as `d.dddEn`.
  */
 export function formatJavaDouble(value: number): string {
   if (value === 0) return Object.is(value, -0) ? '-0.0' : '0.0'

@@ -13,7 +13,7 @@ const QUERY_TAGS = { responseType: 50, processingInstruction: 58, clientId: 66, 
 export interface ScannedCommand {
   readonly messageIdentifier: string
   readonly name: string
-  /** The value of the first ROUTING_KEY instruction ('' if it is not a string), or the message id if there is no such instruction. */
+  /** The value of the first ROUTING_KEY instruction, or '' if that value is not a string. Defaults to the message ID. */
   readonly routingKey: string
   readonly priority: number
   readonly clientId: string

@@ -2,7 +2,7 @@ import type { FieldReader } from './field-reader.js'
 
 const TEXT = 'text'
 
-/** The fields of a message type that can fail to decode, by tag: its strings and embedded messages. */
+/** Lists, by tag, the fields of a message type that need validation. Only strings and embedded messages can fail to decode. */
 interface Shape {
   readonly [tag: number]: typeof TEXT | Shape
 }

@@ -63,12 +63,12 @@ export function withTimestamp(event: Buffer, timestampMs: number): Buffer {
   return withInt64(event, TIMESTAMP_TAG, timestampMs)
 }
 
-/** Returns a copy of the message with the int64 field that has the tag `fieldTag` set to `value`. */
+/** Returns a copy of the message in which the int64 field `fieldTag` is set to `value`. */
 export function withInt64(message: Buffer, fieldTag: number, value: number): Buffer {
   return replaceFields(message, tag => tag === fieldTag, encodeInt64Fields([value], fieldTag >>> 3))
 }
 
-/** Encodes the values as int64 fields with consecutive field numbers. Zeros are written too, because `oneof` members require it. */
+/** Encodes the values as int64 fields with consecutive field numbers. Zeros are written too, or a `oneof` member would appear unset. */
 export function encodeInt64Fields(values: readonly number[], firstField = 1): Buffer {
   const bytes = Buffer.allocUnsafe(values.length * NUMBER_FIELD_BYTES_MAX)
   let at = 0
@@ -105,7 +105,7 @@ export function withProcessingInstructions(request: Buffer, changes: QueryInstru
   return replaceFields(request, isReplaced, Buffer.concat(added))
 }
 
-/** Returns a copy of the message without the fields for which `isReplaced` is true, and with `added` appended. */
+/** Returns a copy of the message that omits the fields matched by `isReplaced` and has `added` appended. */
 export function replaceFields(
   message: Buffer,
   isReplaced: (tag: number, value: FieldReader) => boolean,

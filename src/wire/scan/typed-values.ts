@@ -3,8 +3,8 @@ import { FieldReader, lengthDelimitedTag, readEmbeddedMessage, readOccurrences }
 import { VALUE_TAGS } from './meta-data-scan.js'
 
 /**
- * The value of a `MetaDataValue` or a `QueryValue`, which have the same fields. Integers are `bigint` and doubles are `number`; the
- * generated codecs would lose precision beyond 2^53.
+ * The value of a `MetaDataValue` or a `QueryValue`; the two messages have the same fields. Doubles are `number` and integers are `bigint`.
+ * The generated codecs are not used, because they lose precision beyond 2^53.
  */
 export type TypedValue = string | bigint | number | boolean | null
 
@@ -28,14 +28,14 @@ export function readTypedMap(message: Buffer, field: number): Map<string, TypedV
   )
 }
 
-/** Encodes a repeated field of typed values, to be concatenated with the other fields of its message. */
+/** Encodes a repeated field of typed values. The caller concatenates the result with the message's other fields. */
 export function encodeTypedList(field: number, values: Iterable<TypedValue>): Uint8Array {
   const writer = new BinaryWriter()
   for (const value of values) writeValue(writer, field, value)
   return writer.finish()
 }
 
-/** Encodes a map field of typed values, to be concatenated with the other fields of its message. */
+/** Encodes a map field of typed values. The caller concatenates the result with the message's other fields. */
 export function encodeTypedMap(field: number, entries: Iterable<readonly [string, TypedValue]>): Uint8Array {
   const writer = new BinaryWriter()
   for (const [key, value] of entries) {

@@ -124,7 +124,7 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   }
 
   onMessage(message: Buffer): void {
-    // A service may retain the call's single request until it has responded.
+    // Charge the request to the memory budget, because the service may retain it until the call ends.
     if (this.#kind === 'unary' || this.#kind === 'serverStream') this.stream.occupy(message.length)
     this.#listener?.onMessage(message)
   }

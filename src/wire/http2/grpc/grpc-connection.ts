@@ -55,9 +55,9 @@ export class GrpcConnection implements RequestHandler, CallOwner {
   }
 
   /**
-   * Runs `task` after a PING round trip. Node.js sends a PING acknowledgment ahead of the other frames in the same write, so the task is
-   * deferred until those frames, which may include a RST_STREAM, have been read. Tasks that share a PING run together, so that their
-   * appends are batched.
+   * Runs `task` after a PING round trip. A Node.js client puts the PING acknowledgment ahead of the other frames in the same write, and one
+   * of those may be a RST_STREAM. The task is therefore deferred until those frames have been read. Tasks that share a PING run together,
+   * so that their event appends are batched.
    */
   afterRoundTrip(task: () => void): void {
     this.http2.afterRoundTrip(() => {

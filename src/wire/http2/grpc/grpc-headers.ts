@@ -30,8 +30,8 @@ export class GrpcHeaders implements CallMetadata {
 }
 
 /**
- * Returns whether the client may be using the Node.js HTTP/2 stack, which half-closes a cancelled call before resetting it. Node.js clients
- * can send any user agent, so this is false only if the user agent names another gRPC implementation (`grpc-java`, `grpc-go`).
+ * Returns whether the client may be using the Node.js HTTP/2 stack. That stack half-closes a cancelled call before resetting it. Node.js
+ * clients can send any user agent, so the result is false only for another gRPC implementation, such as `grpc-java` or `grpc-go`.
  */
 export function mayBeNodeJsClient(userAgent: string | undefined): boolean {
   return userAgent === undefined || !/grpc-(?!node)/.test(userAgent)

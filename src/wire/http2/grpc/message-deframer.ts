@@ -23,8 +23,8 @@ const COMPRESSED_FLAG = 1
 const JOINED_BYTES_MAX = 8 * 1024
 
 /**
- * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2), which are views of the input where possible. Input is
- * buffered while the deframer is paused.
+ * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2). Where possible, a message is a view of the input
+ * rather than a copy. Input is buffered while the deframer is paused.
  */
 export class MessageDeframer {
   /** The start of an incomplete message, or everything that arrived while paused. */
@@ -127,7 +127,10 @@ export class MessageDeframer {
     chunks[chunks.length - 1] = joined.subarray(start, start + length)
   }
 
-  /** Charges buffered bytes to the budget. Over budget, the call fails, unless it is authenticated and paused (flow control bounds it). */
+  /**
+   * Charges buffered bytes to the budget, and fails the call if the budget is exceeded. A paused, authenticated call is exempt, because
+   * flow control already bounds its buffer.
+   */
   #updateBudget(): void {
     const { reassembly } = this.options
     const change = this.#bufferedBytes - this.#countedBytes
@@ -271,7 +274,7 @@ export function reassemblyLimitError({ totalBytes }: ReassemblyBudget): GrpcStat
 
 const DECOMPRESSORS: Readonly<Record<string, typeof gunzipSync>> = { gzip: gunzipSync, deflate: inflateSync }
 
-/** Decompresses a message, up to `bytesMax` to defuse decompression bombs. Synchronous, because no known client uses compression. */
+/** Decompresses a message. `bytesMax` guards against decompression bombs. Blocking is acceptable: no known client uses compression. */
 function decompress(body: Buffer, encoding: string, bytesMax: number): Buffer {
   const decompressor = Object.hasOwn(DECOMPRESSORS, encoding) ? DECOMPRESSORS[encoding] : undefined
   if (decompressor === undefined) {

@@ -7,8 +7,8 @@ import {
 } from '../hpack/encoder-table.js'
 
 /**
- * Precomputed response headers and trailers. Every successful call has the same two fields. The first response on a connection adds them to
- * the client's HPACK dynamic table, and later responses reference each with a single byte. Nothing else is ever added to that table.
+ * Precomputed response headers and trailers. Every successful call sends the two fields below. The first response on a connection adds them
+ * to the client's HPACK dynamic table, and later responses reference each with a single byte. Nothing else is ever added to that table.
  */
 const CONTENT_TYPE = ['content-type', 'application/grpc'] as const
 const STATUS_OK = ['grpc-status', '0'] as const
@@ -25,7 +25,7 @@ const FIRST_HEADERS = Buffer.concat([
   encodeStringLiteral(CONTENT_TYPE[1])
 ])
 const FIRST_TRAILERS = Buffer.concat([Buffer.of(0x40), ...STATUS_OK.map(encodeStringLiteral)])
-/** Response headers, indexed by the number of entries added to the dynamic table so far. The newest entry has the lowest index. */
+/** Response headers. Element n is used when the dynamic table has n entries, because each new entry shifts the older HPACK indexes. */
 const INDEXED_HEADERS = [
   FIRST_HEADERS,
   Buffer.of(HTTP_OK, 0x80 | FIRST_DYNAMIC_INDEX),
@@ -73,7 +73,7 @@ export function httpStatusHeaders(status: number): Buffer {
   return Buffer.concat([Buffer.of(8), encodeStringLiteral(`${status}`)])
 }
 
-/** Percent-encodes a status message (gRPC over HTTP2, "Responses"), including a leading or trailing space (RFC 9113 §8.2.1). */
+/** Percent-encodes a status message (gRPC over HTTP2, "Responses"). A leading or trailing space is encoded too (RFC 9113 §8.2.1). */
 function percentEncoded(text: string): string {
   return text.replace(/[^ -$&-~]+|^ | $/gu, run => {
     const hex = Buffer.from(run).toString('hex').toUpperCase()

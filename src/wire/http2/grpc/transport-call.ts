@@ -31,11 +31,11 @@ export interface TransportCall {
   start(listener: CallListener, kind: GrpcMethod['kind']): void
   /**
    * Stops delivering messages until `resume`, so that flow control applies backpressure to the client. Set `isUnauthenticated` while the
-   * client is still being authenticated: the call then also fails if it buffers data beyond the reassembly budget.
+   * client is still being authenticated. With that flag, the call fails if it exceeds the reassembly budget, even while paused.
    */
   pause(isUnauthenticated?: boolean): void
   resume(): void
-  /** Sends one message. Returns false if the send buffer is full: the message is still sent, but wait for `onDrain` before the next. */
+  /** Sends one message. Returns false if the send buffer is full. The message is still sent, but wait for `onDrain` before sending more. */
   write(message: Buffer): boolean
   /** Bytes written but not yet sent, if known. */
   readonly unsentBytes?: number | undefined

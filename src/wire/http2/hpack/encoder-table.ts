@@ -34,7 +34,7 @@ export class EncoderTable {
   }
 }
 
-/** An encoded header block, or a function that encodes it at send time because the encoding depends on the state of the table. */
+/** An encoded header block. If the encoding depends on the state of the table, this is a function that is called at send time. */
 export type FieldBlock = Buffer | ((table: EncoderTable) => Buffer)
 
 /** Encodes fields as literals without indexing or Huffman coding (RFC 7541 §6.2.2). Names must be lowercase. */

@@ -36,7 +36,7 @@ const IS_FAILURE = 0x0100_0000
 const HAS_CHARACTER = 0x0001_0000
 const STATES = 256
 const steps = new Uint32Array(STATES * 16)
-/** Whether a string may end in each state, which requires padding of at most seven 1 bits. */
+/** For each state, whether a string may end there. The remaining padding must be at most seven bits, all set to 1. */
 const isEnd = new Uint8Array(STATES)
 buildTables()
 
