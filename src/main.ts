@@ -54,12 +54,12 @@ async function findCommands(): Promise<readonly CommandFile[]> {
   return findCommandFiles({ argv: [], ...processInputs() })
 }
 
-/** Runs the server until it receives a stop signal, then exits explicitly, because a plugin may have leaked a socket or timer. */
+/** Runs the server until it receives a stop signal. Then exits explicitly, because a plugin may have leaked a socket or timer. */
 async function startServer(request: StartRequest): Promise<never> {
   const stop = listenForStop()
   tuneGarbageCollection()
   restrictFilePermissions()
-  // Keeps the process alive while the plugins are waiting only on promises.
+  // Keep the process alive even if the plugins have no open handles and are only waiting on promises.
   setInterval(() => {}, 2 ** 30)
   try {
     process.exit(await run(request, stop))

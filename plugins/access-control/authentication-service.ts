@@ -13,7 +13,7 @@ import { decodeMessage, encodeMessage, type Identity, ServerError } from '../../
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.AuthenticationService'
 const FOR_ADMINISTRATORS = { anyContext: true, operation: 'ADMINISTER_NODE' } as const
 
-/** Responses that clients expect for the two tokens configured in the properties. These tokens have no registered roles. */
+/** The responses that clients expect when they verify the configured `admin-token` or `token`. Neither has registered roles. */
 const CONFIGURED = [
   ['admin-token', { applicationName: 'Admin', applicationRole: [{ role: 'ADMIN', context: 'default' }] }],
   ['token', { applicationName: 'User', applicationRole: [] }]

@@ -15,7 +15,7 @@ const CHARACTERS_MIN = 16
 /** Authenticates the system token and the tokens in this node's properties, for installations that do not register applications. */
 export class FixedTokens implements Authenticator {
   readonly name = 'fixed-tokens'
-  /** This authenticator runs first, so that other authenticators never see these tokens, and their outages do not affect them. */
+  /** This authenticator runs first, so the others never see these tokens. The tokens also work while another authenticator is down. */
   readonly order = Number.MIN_SAFE_INTEGER
   readonly #byHash = new Map<string, Principal>()
 

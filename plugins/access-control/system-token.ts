@@ -7,8 +7,8 @@ const OWNER_ONLY = 0o600
 const READABLE_BY_OTHERS = 0o044
 
 /**
- * Returns the system token, which the CLI on this machine uses. A missing file is created, unless the operator configured its path. An
- * existing file is never written, so operators can provide their own token, even on a read-only volume.
+ * Returns the system token, which the CLI on this machine uses. If the file is missing, it is created, but only at the default path. An
+ * existing file is never modified, so operators can provide their own token, even on a read-only volume.
  */
 export async function readSystemToken(file: string, isConfigured: boolean, log: Logger): Promise<string> {
   const found = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {

@@ -19,8 +19,8 @@ export function logSecuritySettings(settings: Settings, audit: Logger): void {
 const LIMITED_PATH_MAX = 200
 
 /**
- * Returns a function that logs a completed mutating request with its caller, path, address and status. With access control, lines for
- * rejections, logins and logouts are rate-limited, because anyone can trigger them.
+ * Returns a function that logs a completed mutating request with its caller, path, address and status. If access control is enabled,
+ * rejections, logins and logouts are logged at a limited rate, because anyone can trigger them.
  */
 export function requestAuditor(
   audit: Logger,

@@ -49,7 +49,7 @@ async function spaceOf(path: string): Promise<Space | Error> {
   }
 }
 
-/** Reports the free and total space of each file system that holds a store. Unreadable file systems are left to the health check. */
+/** Reports the free and total space of each file system that holds a store. An unreadable one is skipped; the health check reports it. */
 export function diskMeters(directories: () => Iterable<string>): MetricsSource {
   return {
     *measurements() {

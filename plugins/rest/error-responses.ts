@@ -11,7 +11,7 @@ export interface ErrorResponseOptions {
   readonly log: Logger
 }
 
-/** The body of an error response that has no error code, in the format of Spring Boot. */
+/** The Spring Boot-style response body for an error that has no error code. */
 export const ProblemJson = Type.Object({
   timestamp: EpochMs,
   status: Type.Integer(),

@@ -14,7 +14,10 @@ export interface HttpListenerOptions extends HttpServerOptions {
   readonly connectionsMax: number
 }
 
-/** Used instead of `localhost`. For that name, Fastify opens extra servers that the connection limit and certificate reloads would miss. */
+/**
+ * The addresses to use for `localhost`. If given that name, Fastify would open extra servers, which the connection limit and certificate
+ * reloads would not cover.
+ */
 const LOOPBACK = ['127.0.0.1', '::1']
 
 const WILDCARDS = ['::', '0.0.0.0']
@@ -34,8 +37,8 @@ export class HttpListener implements MetricsSource {
   }
 
   /**
-   * Returns the URL of the start page. For a wildcard address, the host is `localhost` without TLS. With TLS it is `hostName`, because the
-   * certificate is issued for that name.
+   * Returns the URL of the start page. If the port is bound to all interfaces, the URL uses `localhost` for HTTP. For HTTPS it uses
+   * `hostName`, because the certificate is issued for that name.
    */
   url(hostName: string): string {
     const { hosts, tls, contextPath } = this.options
@@ -66,12 +69,12 @@ export class HttpListener implements MetricsSource {
     log.info(`HTTP started on port(s): ${this.port} (${this.options.tls === undefined ? 'http' : 'https'})`)
   }
 
-  /** Listens on one address. Returns false if this machine does not have the address and another address remains to be tried. */
+  /** Listens on one address. Returns false if this machine does not have the address, unless it is the last candidate. */
   async #listenOn(host: string, routes: readonly HttpRoute[], isLast: boolean): Promise<boolean> {
     const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters }, routes)
     // Keep this outside the `try`: an invalid route is not an address error, and would fail on any address or port.
     await app.ready()
-    // No connection is protected from eviction, because an HTTP client simply reconnects.
+    // Any connection may be evicted, because an HTTP client simply reconnects.
     this.#limit = new ConnectionLimit(
       app.server,
       Math.min(this.options.connectionsMax, connectionBudget('http'))

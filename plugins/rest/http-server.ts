@@ -39,7 +39,7 @@ export interface HttpServerOptions {
   readonly log: Logger
   /** Absent if access control is off. */
   readonly guard?: Guard | undefined
-  /** The public host names that browsers may use over plain HTTP while access control is off. */
+  /** The public host names that browsers may use. Checked only over plain HTTP, and only if access control is off. */
   readonly allowedHosts?: readonly string[]
   /** How long a client may take to send the headers of a request, including the first request on a connection. */
   readonly headersTimeoutMs?: number
@@ -109,7 +109,7 @@ function observeRequests(app: FastifyInstance, { guard, audit, requests }: HttpS
 function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
   const { guard, allowedHosts = [], clock = systemClock, limitMeters } = options
   if (guard === undefined) {
-    // Without access control, any client may do anything, except a cross-origin page running in a user's browser.
+    // Without access control, all requests are allowed except those that a cross-origin page sends from a user's browser.
     app.addHook('onRequest', async request => {
       checkHostHeader(request.headers, allowedHosts)
       rejectCrossOriginMutation(incoming(request))
@@ -168,7 +168,7 @@ function send(reply: FastifyReply, { status = 200, headers = {}, json, type, bod
   return reply.code(status).headers(headers).send(content)
 }
 
-/** A Fastify request has all members of `IncomingRequest` once the hook of `observeRequests` has run. */
+/** The cast is safe because the hook installed by `observeRequests` has added the members of `IncomingRequest`. */
 function incoming(request: FastifyRequest): IncomingRequest {
   return request as unknown as IncomingRequest
 }

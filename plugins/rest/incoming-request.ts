@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
 import { BadRequest, type CallRights, type HttpRequest, type HttpRoute } from '../../src/wire/index.js'
 
-/** A request as the guard, the audit log and validation see it, before it reaches the handler of its route. */
+/** A request before it reaches its route's handler. The guard, the audit log and validation all use this form. */
 export interface IncomingRequest {
   readonly method: string
   /** The path and query string exactly as sent. */
@@ -18,7 +18,7 @@ export interface IncomingRequest {
   readonly socket: Socket
   /** Undefined if no route matches. */
   readonly route: HttpRoute | undefined
-  /** The caller's rights. Without access control, the caller has all rights. With it, the caller has none until authenticated. */
+  /** The caller's rights. If access control is off, the caller has all rights. Otherwise it has none until it is authenticated. */
   rights: CallRights
 }
 

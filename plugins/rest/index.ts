@@ -180,7 +180,7 @@ function productVersion(services: Services, settings: Settings): string {
   return settings.string('info.app.version') ?? services.get(KernelInfo).protocolVersion
 }
 
-/** Returns the directory of each store, by its name in the health details. All contexts store their events under the same directory. */
+/** Maps each store's name in the health details to its directory. All contexts store their events under the same directory. */
 function storeDirectories(settings: Settings, administration: Administration): ReadonlyMap<string, string> {
   const events = settings.string(`${PREFIX}.event.storage`)!
   const state = settings.string(`${PREFIX}.controldb-path`)!

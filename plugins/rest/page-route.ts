@@ -11,7 +11,7 @@ export const HTML_PAGE = {
   schema: Type.String({ examples: ['<!doctype html>'] })
 }
 
-/** Returns the routes of `/`, which serve the dashboard to browsers, and a fixed text to load balancers and start scripts. */
+/** Returns the routes of `/`. Browsers receive the dashboard; load balancers and start scripts receive a fixed text. */
 export function rootRoutes(
   product: string,
   contextPath: string,

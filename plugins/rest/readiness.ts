@@ -1,14 +1,17 @@
 import type { Administration, NodeAndRole } from '../../src/cluster/index.js'
 import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
 
-/** Maximum time that readiness waits for contexts. They may need other nodes that an orchestrator starts only once this node is ready. */
+/**
+ * Maximum time that the readiness check waits for contexts. An unbounded wait could deadlock: a context may need other nodes, and an
+ * orchestrator may not start those until this node is ready.
+ */
 const WAIT_MS_MAX = 30_000
-/** How many entries a ready context may lag behind. Under load, the newest entries are always still being applied. */
+/** A context counts as ready if it lags by at most this many entries. Under load, some recent entries are always still being applied. */
 const LAG_ENTRIES_MAX = 1000
 
 /**
- * Returns the `readinessState` health component. It is UP once all ports are open, until shutdown starts. After startup it also waits for
- * this node's contexts, so that a rolling restart does not proceed until this node is serving them again.
+ * Returns the `readinessState` health component. It is UP from the time all ports are open until shutdown starts. After startup, it first
+ * waits for this node's contexts to be ready, so that a rolling restart does not move on before this node is serving them again.
  */
 export function readinessHealth(
   info: Pick<KernelInfo, 'phase'>,

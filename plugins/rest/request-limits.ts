@@ -12,7 +12,7 @@ const ANONYMOUS_BODY_BYTES_MAX = 16 * 1024
 const BODIES_BYTES_MAX = 64 * 1024 * 1024
 /** Maximum number of outstanding requests on one connection. */
 const PIPELINED_MAX = 64
-/** Throttling starts above this many responses per second. Only error responses and responses from open routes are counted. */
+/** Throttling starts above this many responses per second. Only errors and responses from routes that need no credentials are counted. */
 const UNTHROTTLED_PER_SECOND = 200
 const DELAY_MS = 100
 const LINGER_MS = 10_000
@@ -42,7 +42,7 @@ export class RequestLimits {
     })
   }
 
-  /** Calls `proceed`, after a delay if the connection is throttled, so that a caller in a tight loop cannot starve other callers. */
+  /** Calls `proceed`. If the connection is throttled, the call is delayed, so that a client in a tight loop cannot starve other clients. */
   throttle(socket: Socket, proceed: () => void): void {
     if (this.#throttled.delete(socket)) {
       this.meters.limited.flood++
@@ -50,7 +50,7 @@ export class RequestLimits {
     } else proceed()
   }
 
-  /** Counts error responses and responses from open routes. Above the limit, the connection's next request is throttled. */
+  /** Counts errors and responses from routes that need no credentials. Above the limit, the connection's next request is throttled. */
   recordResponse({ route, socket }: IncomingRequest, status: number): void {
     const second = Math.floor(this.clock.monotonicMs() / 1000)
     if (second !== this.#second) this.#responses = 0
@@ -59,7 +59,7 @@ export class RequestLimits {
     if (needsNoPermission && ++this.#responses > UNTHROTTLED_PER_SECOND) this.#throttled.add(socket)
   }
 
-  /** Counts a body as it arrives, and rejects the request with 413 or 429 once it exceeds the caller's budget. */
+  /** Counts the bytes of a body as they arrive, and rejects the request with 413 or 429 once they exceed the caller's budget. */
   limitBody(request: IncomingMessage, rights: CallRights): void {
     const { headers, socket } = request
     const hasBody = 'transfer-encoding' in headers || Number(headers['content-length']) > 0

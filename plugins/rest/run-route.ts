@@ -20,7 +20,8 @@ export async function runRoute(
   log: Logger
 ): Promise<HttpResponse | undefined> {
   const input = await validateRequest(request)
-  // Make a pipelined request wait until its response is assigned the socket. Until then, no `close` event would stop its handler.
+  // A pipelined request must wait until the socket is assigned to its response. If its handler started earlier, a disconnect would not emit
+  // the `close` event that stops the handler.
   if (raw.socket === null) {
     await once(raw, 'socket')
     checkPermission(request)
@@ -67,7 +68,7 @@ async function callHandler(request: IncomingRequest, input: RouteInput, signal: 
       `The route ${route.path} must return an object with only these members: ${RESPONSE_MEMBERS.join(', ')}`
     )
   } catch (error) {
-    // A handler that aborts because its caller has disconnected has not failed.
+    // It is not an error if the handler aborted because the caller disconnected.
     if (signal.aborted && (error as Error | undefined)?.name === 'AbortError') return {}
     throw error
   }

@@ -51,7 +51,8 @@ function compiled(selection: Selection): ReturnType<typeof compileSelection> {
   return evaluate
 }
 
-// Steps run in a vm script, the only code that can be interrupted. This process enforces the timeout, in case the node is killed.
+// Steps run in a vm script, because no other code can be interrupted. The timeout is enforced here rather than by the node, so that it
+// still applies if the node is killed.
 const timed = new Script('step()')
 const context = createContext()
 

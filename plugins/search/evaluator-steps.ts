@@ -21,7 +21,10 @@ export interface EvaluatorSteps {
   /** Starts a new search, discarding the previous one. */
   start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
   add(events: PackedEvents): EvaluatorBacklog
-  /** Evaluates a persistent stream's selection. A slow evaluation covers only the first events, so that other streams can run. */
+  /**
+   * Evaluates a persistent stream's selection. If evaluation is slow, it stops early and returns results for a prefix of the batch, so that
+   * other streams can run.
+   */
   select(events: PackedEvents & { readonly selection: Selection }): SelectionResult[]
   /** Removes and returns buffered rows, each encoded as a `QueryEventsResponse`. */
   take(countMax: number): EvaluatorBacklog & { readonly messages: readonly Buffer[] }

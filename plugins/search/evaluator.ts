@@ -22,14 +22,14 @@ export class Evaluator {
     const megabytes = Math.ceil(limits.heapBytesMax / 2 ** 20)
     const { TZ, LD_LIBRARY_PATH } = process.env
     this.#child = fork(new URL('./evaluator-main.js', import.meta.url), {
-      // Single-threaded, so that a search uses at most one core and its priority applies to all of its work.
+      // Run single-threaded, so that a search uses at most one core and the process priority applies to all of its work.
       execArgv: [
         `--max-old-space-size=${megabytes}`,
         '--max-semi-space-size=4',
         '--single-threaded',
         '--disallow-code-generation-from-strings'
       ],
-      // Pass only these variables. The node's environment contains secrets, and options that must not apply to the child.
+      // Pass only these variables. The rest of the node's environment may contain secrets, or options that must not apply to the child.
       env: { TZ, LD_LIBRARY_PATH },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc']
@@ -51,7 +51,7 @@ export class Evaluator {
     )
   }
 
-  /** Whether the process can run another search. False once its priority has been lowered, because raising a priority needs privileges. */
+  /** Whether the process can run another search. It cannot after `moveToBackground`, because restoring its priority needs privileges. */
   get isReusable(): boolean {
     return (
       this.#failure === undefined && this.#pending === undefined && !this.#isInBackground && !this.#isTainted
@@ -83,7 +83,7 @@ export class Evaluator {
   }
 
   kill(): void {
-    // After a failed spawn there is no pid. Node.js would then signal pid 0, which means the node's whole process group.
+    // After a failed spawn there is no pid. `kill` would then signal pid 0, which stands for the node's whole process group.
     if (this.#child.pid !== undefined) this.#child.kill('SIGKILL')
   }
 

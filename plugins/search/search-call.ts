@@ -9,12 +9,12 @@ import type { SearchManager } from './search-manager.js'
 import { type EventBatch, eventSource, type SearchSource, snapshotSource } from './sources.js'
 
 const FLUSH_INTERVAL_MS = 100
-/** Maximum flush interval. Each large flush doubles the interval, because most rows are soon superseded while a search is catching up. */
+/** Maximum flush interval. The interval doubles after each large flush, because most rows are soon superseded during catch-up. */
 const FLUSH_INTERVAL_MS_MAX = 3200
 /** Number of rows taken from the evaluator per step. It is small, so that other calls can run between steps. */
 const ROWS_PER_STEP = 8
 const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
-/** A search with too many buffered rows pauses, and fails if the client reads none of them for this long. */
+/** A search pauses while too many rows are buffered. It fails if the client then reads no rows for this long. */
 const FULL_MS_MAX = 3000
 /** A search's priority is lowered once it has read this many bytes. */
 const FOREGROUND_BYTES_MAX = 8 * 1024 * 1024
@@ -193,7 +193,7 @@ export class SearchCall implements StreamListener {
     if (!this.call.write(message)) this.#isWritable = false
   }
 
-  /** Waits for permits or for the transport to drain, but no longer than until the next flush. Throws if the call has ended. */
+  /** Waits until permits arrive, the transport drains, or the next flush is due. Throws if the call has ended. */
   async #wait(): Promise<void> {
     const timer = this.searches.clock.after(FLUSH_INTERVAL_MS, () => this.#wake())
     await new Promise<void>(resolve => {

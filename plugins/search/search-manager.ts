@@ -33,7 +33,7 @@ interface RunningSearch {
 
 /** Users tend to run several searches in a row, so one idle evaluator is retained for this long. */
 const SPARE_MS = 60_000
-/** Limits restarts, because each spawn blocks the event loop for milliseconds and a client could cancel and restart searches in a loop. */
+/** Each spawn blocks the event loop for milliseconds. This limit stops a client from cancelling and restarting searches in a loop. */
 const RESTARTS_PER_SECOND_MAX = 10
 
 /** Manages a node's searches: enforces the concurrency limits, assigns evaluators, and collects metrics. */

@@ -21,7 +21,7 @@ export interface EventBatch {
  */
 export type SearchSource = AsyncGenerator<EventBatch | 'caughtUp'>
 
-/** Batches are small because they are read and copied on the thread that also sequences appends. */
+/** Batches are small, because reading and copying them blocks the thread that sequences appends. */
 const BATCH = { events: 256, bytes: 64 * 1024 }
 const SNAPSHOTS_PER_READ = 4
 const AGGREGATES_PER_READ = 256

@@ -20,7 +20,7 @@ export interface SelectorLimits extends EvaluatorLimits {
 }
 
 const IDLE_MS = 60_000
-/** A step that takes this long marks its stream as slow. Steps normally stop much earlier, unless a single event is slow to evaluate. */
+/** A stream is marked as slow if one of its steps takes this long. Steps normally stop much earlier, unless a single event is expensive. */
 const SLOW_STEP_MS = 1000
 const CHECKS_MAX = 1000
 
@@ -132,7 +132,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
   }
 }
 
-/** Returns whether a step exceeded its time or memory limit. These codes have no other cause, since the selection is already validated. */
+/** Returns whether a step exceeded its time or memory limit. The selection is already validated, so nothing else causes these codes. */
 function isTooCostly(error: unknown): boolean {
   return error instanceof ServerError && (error.code === 'AXONIQ-2511' || error.code === 'AXONIQ-2002')
 }

@@ -145,7 +145,7 @@ function pemOf(
   return { kind: 'pem', chain: first(chainProperties), key: first(keyProperties) }
 }
 
-/** Throws if client certificates are enabled without a trust file, because any certificate from a public CA would be accepted. */
+/** Throws if client certificates are enabled without a trust file. Otherwise any certificate from a public CA would be accepted. */
 function requireTrustFile(
   clientAuth: PortConfig['clientAuth'],
   property: string,

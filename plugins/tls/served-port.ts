@@ -30,7 +30,7 @@ export class ServedPort implements PortTls {
     return {
       ...this.material.context,
       requestCert: clientAuth !== 'none',
-      // A peer node's certificate is verified later, in `refusalOf`, so that a rejected node can be told why.
+      // On the internal port, `refusalOf` verifies the certificate after the handshake, so that a rejected node can be told why.
       rejectUnauthorized: clientAuth === 'require' && port !== 'internal',
       handshakeTimeout: HANDSHAKE_MS_MAX,
       ...(protocols && { ALPNProtocols: [...protocols] })

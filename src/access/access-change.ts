@@ -2,7 +2,7 @@ import { ServerError } from '../wire/index.js'
 import type { AccessState, ApplicationRecord, UserRecord } from './access-records.js'
 import { ALL_CONTEXTS, type Grants } from './grants.js'
 
-/** A change to applications or users, as stored in the `_admin` log. Contains token and password hashes, never the secrets themselves. */
+/** A change to applications or users, as stored in the `_admin` log. Tokens and passwords appear only as hashes. */
 export type AccessChange =
   /** If the token is omitted, the application must already exist and keeps its token. */
   | {
@@ -20,8 +20,8 @@ export type ApplicationToken = Pick<ApplicationRecord, 'tokenHash' | 'tokenPrefi
 export const NAME_CHARACTERS_MAX = 255
 
 /**
- * Returns the state that results from a change. `hasContext` must also return true for `_admin`. Throws AXONIQ-2311 for an invalid name or
- * a duplicate token, AXONIQ-1300 for an unknown application, and AXONIQ-1302 for a role in an unknown context.
+ * Returns the state that results from a change. `hasContext` must treat `_admin` as an existing context. Throws AXONIQ-2311 for an invalid
+ * name or a duplicate token, AXONIQ-1300 for an unknown application, and AXONIQ-1302 for a role in an unknown context.
  */
 export function applyAccessChange(
   state: AccessState,

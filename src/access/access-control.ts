@@ -50,7 +50,7 @@ export class AccessControl implements AccessGate {
   readonly #loginBackoff: LoginBackoff
   readonly #networkBackoff: NetworkBackoff
   readonly #held = new Set<HeldCall>()
-  /** Rate-limits log lines about unauthenticated callers. A separate limiter keeps them from crowding out all other rejections. */
+  /** Rate-limits log lines about unauthenticated callers. It is a separate limiter so that a flood of them cannot hide other rejections. */
   readonly #unauthenticatedLog: LogRateLimiter
   /** Rate-limits log lines about authenticated callers that lack a permission. */
   readonly #unauthorizedLog: LogRateLimiter
@@ -72,7 +72,7 @@ export class AccessControl implements AccessGate {
     return this.options.isClosed
   }
 
-  /** Number of open calls whose permissions are being watched. */
+  /** Number of open calls that are tracked so that they can be terminated if the caller loses permission. */
   get held(): number {
     return this.#held.size
   }
@@ -89,7 +89,7 @@ export class AccessControl implements AccessGate {
   }
 
   async login(name: string, password: string, from: string): Promise<Identity> {
-    // Reject overlong names early: no user can have one, and `LoginBackoff` would retain it in memory.
+    // Reject an overlong name early. It cannot belong to any user, and `LoginBackoff` would retain it in memory.
     if (name.length > NAME_CHARACTERS_MAX)
       throw this.#reject('wrong password', { from }, 'Invalid user name or password')
     const user = this.#accounts().user(name)
@@ -109,7 +109,7 @@ export class AccessControl implements AccessGate {
     if (cached !== undefined) return cached
     if (user !== undefined && this.#passwordCache.has(key, password, user.shown)) return user
     const isVerified = await this.options.passwords.verify(password, user?.shown)
-    // Run the authenticators after the slow hash, which throttles guessing against them too. They never see a registered user's password.
+    // The slow hash runs first, so that it also throttles guessing against the authenticators. They never see a registered user's password.
     const external = user === undefined ? await this.authenticated.authenticate(request) : undefined
     // Check the backoff again after waiting; otherwise an attacker could test many passwords concurrently.
     checkBackoff()
@@ -159,7 +159,7 @@ export class AccessControl implements AccessGate {
     }
   }
 
-  /** Revalidates the caller of each open call with the authenticators, and terminates the call if rejected. Call every few seconds. */
+  /** Revalidates the caller of each open call, and terminates the call if the authenticators reject the caller. Run every few seconds. */
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
     for (const { identity } of this.#held) if (identity.roles !== undefined) identities.add(identity)

@@ -20,7 +20,7 @@ export interface UserRecord {
   readonly grants: Grants
 }
 
-/** The cluster's applications and users. `_admin` replicates them as JSON, as part of the cluster metadata. */
+/** The cluster's applications and users. They are part of the cluster metadata, which the `_admin` group replicates as JSON. */
 export interface AccessState {
   /** Both lists are sorted by name. */
   readonly applications: readonly ApplicationRecord[]

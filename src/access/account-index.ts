@@ -13,7 +13,7 @@ const CACHED_TOKENS_MAX = 10_000
 export class AccountIndex {
   readonly #byHash = new Map<string, Caller>()
   readonly #byId = new Map<string, Caller>()
-  /** Caches valid tokens so that they are hashed only once. */
+  /** Identities by valid token, cached so that each token is hashed only once. */
   readonly #byToken = new Map<string, Caller>()
 
   constructor(readonly state: AccessState) {
@@ -35,7 +35,7 @@ export class AccountIndex {
     return found
   }
 
-  /** Returns the identity of an application that authenticated with a certificate. It is not bound to a token. */
+  /** Returns the identity of an application that authenticated with a certificate. The identity stays valid if the token changes. */
   application(name: string): Identity | undefined {
     const id = applicationId(name)
     return this.#byId.has(id) ? { id, name } : undefined

@@ -20,15 +20,15 @@ interface Caller {
 
 const ENTRIES_MAX = 10_000
 const WAITING_LIMITS = { totalMax: 20_000, perNetworkMax: 5_000 }
-/** A login cannot be revalidated, so it expires; otherwise an active browser session would keep its roles forever. */
+/** Maximum lifetime of a password login, which cannot be revalidated. Without a limit, an active session would keep its roles forever. */
 const LOGIN_MS_MAX = 60 * 60_000
 
 /** Caches the identities that authenticators return, so that most calls do not have to wait for an authenticator. */
 export class AuthenticationCache {
-  /** Calls that are waiting for an authentication that an earlier call started. */
+  /** Limits the calls that are waiting to share the result of an authentication already in progress. */
   readonly waiting = new NetworkQuota(WAITING_LIMITS)
   readonly #byKey = lruCache<string, Caller>(ENTRIES_MAX)
-  /** Callers by identity, including callers that were evicted from the cache but are still used by an open stream or a session. */
+  /** Callers by identity. An entry outlives eviction from the cache for as long as an open stream or a session uses the identity. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()
   readonly #pending = new Map<string, Promise<Identity | undefined>>()
   readonly #secret = randomBytes(32)
@@ -73,8 +73,8 @@ export class AuthenticationCache {
   }
 
   /**
-   * Returns the identity's grants, or undefined if it has expired or was revoked. An identity that is not in this cache must have arrived
-   * with a forwarded call, in which case the forwarding node is responsible for revalidating it.
+   * Returns the identity's grants, or undefined if the identity has expired or was revoked. An identity that this cache does not know came
+   * with a forwarded call, and the forwarding node is responsible for revalidating it.
    */
   grantsOf(identity: Identity): Grants | undefined {
     const caller = this.#byIdentity.get(identity)
@@ -111,7 +111,7 @@ export class AuthenticationCache {
     return identity
   }
 
-  /** Returns a cache key that covers all authenticator input. The token comes last, because no other field can contain the separator. */
+  /** Returns a cache key that covers all authenticator input. The token comes last, because only it may contain the separator. */
   #keyOf({
     from,
     certificate = '',

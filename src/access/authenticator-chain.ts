@@ -16,7 +16,7 @@ export interface AuthenticationResult {
 
 interface Link {
   readonly authenticator: Authenticator
-  /** Each authenticator has its own quota, so that if it hangs, callers accepted by earlier authenticators are unaffected. */
+  /** Each authenticator has its own quota. If one hangs, callers that an earlier authenticator accepts are unaffected. */
   readonly pending: NetworkQuota
 }
 
@@ -90,7 +90,7 @@ export class AuthenticatorChain {
     throw new Error(`timed out after ${DEADLINE_MS} ms`)
   }
 
-  /** Handles a failed authenticator. The cause is logged but not sent to the caller, who is not authenticated. */
+  /** Handles an authenticator failure. The caller is not authenticated, so the cause is only logged and is left out of the response. */
   #failed({ name }: Authenticator, error: unknown): undefined {
     if (error instanceof ServerError && error.code === 'AXONIQ-1001') return undefined
     this.failures++

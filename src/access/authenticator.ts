@@ -1,7 +1,7 @@
 import { token } from '../kernel/index.js'
 import type { Credentials } from '../wire/index.js'
 
-/** Extension point that authenticates gRPC and HTTP callers other than registered applications and users. */
+/** Extension point for authenticating gRPC and HTTP callers that are not registered as applications or users. */
 export interface Authenticator {
   /** The name that appears in errors and log lines. */
   readonly name: string
@@ -31,6 +31,6 @@ export interface Principal {
   readonly name: string
   /** Each entry is `ROLE@context`, or just `ROLE` for all contexts. */
   readonly roles: readonly string[]
-  /** Shortens the cache lifetime of this result below `accesscontrol.cache-ttl`, for example to the token's remaining validity. */
+  /** How long this result may be cached, such as the token's remaining validity. It cannot exceed `accesscontrol.cache-ttl`. */
   readonly ttlMs?: number
 }

@@ -39,7 +39,7 @@ export function formatGrants(grants: Grants): string[] {
   return grants.flatMap(({ context, roles }) => roles.map(role => `${role}@${context}`)).sort()
 }
 
-/** Returns whether the grants permit the operation in the context or, if `context` is undefined, in at least one context. */
+/** Returns whether the grants permit the operation in `context`. If `context` is undefined, permission in any one context is enough. */
 export function allows(grants: Grants, operation: Operation, context: string | undefined): boolean {
   if (operation === 'OPEN' || (operation === 'AUTHENTICATED' && context === undefined)) return true
   if (operation === 'AUTHENTICATED') return canViewContext(grants, context!)

@@ -4,7 +4,7 @@ const PERIOD_MS = 60_000
 const LINES_MAX = 10
 const CALLERS_MAX = 100
 
-/** Limits log lines to 10 per caller and minute, because a caller can be rejected thousands of times per second. */
+/** Limits each caller to 10 log lines per minute, because a caller can be rejected thousands of times per second. */
 export class LogRateLimiter {
   /** Number of lines logged in the current period, by caller. */
   readonly #lines = new Map<string, number>()
@@ -14,8 +14,8 @@ export class LogRateLimiter {
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
   /**
-   * Returns undefined if the caller's next line must be suppressed. Otherwise returns log fields with the number of lines that were
-   * suppressed, across all callers, since the last logged line.
+   * Returns undefined if the caller's next line must be suppressed. Otherwise returns fields to add to the line: `skipped` counts the lines
+   * of all callers that were suppressed since the last logged line.
    */
   next(caller: string): { readonly skipped?: number } | undefined {
     const nowMs = this.clock.monotonicMs()

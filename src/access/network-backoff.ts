@@ -2,7 +2,7 @@ import type { LRUCache } from 'lru-cache'
 import { type Clock, lruCache } from '../kernel/index.js'
 import { backoffMs, FAILURE_TTL_MS } from './login-backoff.js'
 
-/** Number of distinct failed user names at which the backoff reaches its maximum. */
+/** The backoff reaches its maximum once logins have failed for this many distinct user names. */
 const NAMES_MAX = 12
 const NETWORKS_MAX = 10_000
 
@@ -13,11 +13,11 @@ interface Guess {
 }
 
 /**
- * Applies backoff to a network that tries many user names (password spraying). It counts distinct names rather than failures because all
- * users behind a proxy share one address, and a script that retries an outdated password must not delay the others.
+ * Applies backoff to a network that tries many user names (password spraying). It counts distinct names rather than failures. All users
+ * behind a proxy share one address, so counting failures would let one script with an outdated password delay all of them.
  */
 export class NetworkBackoff {
-  /** The user names that failed from each network, sorted by the time of their last failure. */
+  /** For each network, the user names with failed logins, sorted by the time of their last failure. */
   readonly #networks: LRUCache<string, readonly Guess[]>
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
@@ -25,8 +25,8 @@ export class NetworkBackoff {
   }
 
   /**
-   * Returns the time until the network may try this user name, or 0 if it may try now. If this name has failed before, the delay runs from
-   * the network's latest failure. Otherwise it runs from the last time that a new name failed.
+   * Returns the time until the network may try this user name, or 0 if it may try now. If a login with this name has already failed, the
+   * delay starts at the network's latest failure. Otherwise it starts at the latest failure that involved a previously untried name.
    */
   waitMs(network: string, name: string): number {
     const guesses = this.#recent(network)

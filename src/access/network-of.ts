@@ -1,8 +1,8 @@
 import ipaddr from 'ipaddr.js'
 
 /**
- * Returns the key under which a client is rate-limited: its IPv4 address, or the /64 prefix of its IPv6 address, because one host usually
- * controls a whole /64. IPv4-mapped addresses count as IPv4, and zone ids are ignored. Any other text is returned unchanged.
+ * Returns the rate-limiting key for a client address. For IPv4 it is the address itself. For IPv6 it is the /64 prefix, because one host
+ * usually controls a whole /64. IPv4-mapped addresses count as IPv4, and zone ids are ignored. Any other text is returned unchanged.
  */
 export function networkOf(address: string): string {
   const withoutZone = address.split('%')[0]!

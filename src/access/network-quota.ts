@@ -17,7 +17,7 @@ export class NetworkQuota {
     )
   }
 
-  /** Counts `wait` against the quota until it settles. */
+  /** Counts the `wait` promise against the quota until that promise settles. */
   count<T>(network: string, wait: Promise<T>): Promise<T> {
     this.#change(network, 1)
     return wait.finally(() => this.#change(network, -1))

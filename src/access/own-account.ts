@@ -10,7 +10,7 @@ export function rejectOwnAccountChange(caller: Identity | undefined, user: strin
 }
 
 /**
- * Throws AXONIQ-1001 if an application would give up its own ADMIN role while no other account has it. `grants` are the application's
+ * Throws AXONIQ-1001 if an application is the last administrator and tries to give up its own ADMIN role. `grants` are the application's
  * grants after the change; omit them for a deletion.
  */
 export function requireRemainingAdministrator(

@@ -7,7 +7,7 @@ import { ServerError } from '../wire/index.js'
 const COST = { N: 2 ** 14, r: 8, p: 5 }
 const SALT_BYTES = 16
 const KEY_BYTES = 32
-/** scrypt shares the thread pool with the journal's fsyncs, so only one hash runs at a time and the queue is short. */
+/** Maximum queue length. scrypt shares the thread pool with the journal's fsyncs, so only one hash runs at a time. */
 const WAITING_MAX = 16
 /** Longer passwords are rejected, because hashing them could be abused to exhaust the CPU. */
 const CHARACTERS_MAX = 1024
@@ -17,7 +17,7 @@ const deriveKey = promisify<string, Buffer, number, ScryptOptions, Buffer>(scryp
 /** Hashes and verifies passwords, one at a time. A hash has the form `scrypt$N$r$p$salt$key`, with salt and key in base64. */
 export class Passwords {
   readonly #mutex = new Mutex()
-  /** A dummy hash that is verified for unknown users, so that response times do not reveal which names exist. */
+  /** The password of an unknown user is checked against this hash, so that response times do not reveal which names exist. */
   readonly #dummyHash =
     `scrypt$${COST.N}$${COST.r}$${COST.p}$${randomBytes(SALT_BYTES).toString('base64')}$${randomBytes(KEY_BYTES).toString('base64')}`
 

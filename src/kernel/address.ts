@@ -9,7 +9,7 @@ export const ADDRESS_FORMS = 'host, host:port or [IPv6 address]:port'
 
 /**
  * Parses a host with an optional port, and strips the brackets from an IPv6 host. Returns undefined if the text is not a valid address.
- * Text that is a valid IPv6 address in its entirety, such as `fd00::1:8224`, is treated as having no port.
+ * If the whole text is a valid IPv6 address, such as `fd00::1:8224`, its last group is not treated as a port.
  */
 export function parseAddress(text: string): { readonly host: string; readonly port?: number } | undefined {
   if (isHost(bareHost(text))) return { host: bareHost(text) }

@@ -6,7 +6,7 @@ import { serviceName, type Token } from './token.js'
 
 type Factory<T> = (services: Services) => T
 
-/** The service container of one kernel. Each token has a single instance, created on first use, and can be bound only once. */
+/** The service container of one kernel. Each token can be bound only once. Its single instance is created on first use. */
 export class Container implements Services, ServiceRegistry {
   readonly #container: DependencyContainer = root.createChildContainer()
   readonly #bound = new Set<Token<unknown>>()

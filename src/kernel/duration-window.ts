@@ -10,8 +10,8 @@ const BUCKETS = STEPS * DOUBLINGS
 const UNITS_MAX = 2 ** (STEP_BITS + DOUBLINGS - 1) - 1
 
 /**
- * A sliding-window latency histogram that provides percentiles and the maximum in 2 KiB. The owner calls `advance` after every third of the
- * window, so that `record` does not have to read the clock.
+ * A sliding-window latency histogram that provides percentiles and the maximum, using 2 KiB of memory. The owner must call `advance` three
+ * times per window, so that `record` does not have to read the clock.
  */
 export class DurationWindow {
   readonly #counts = new Uint32Array(SLICES * BUCKETS)

@@ -22,7 +22,7 @@ const WRITE_PAUSE_MS = 10
 export function processFatal(log: Logger): Fatal {
   return {
     end(reason, error) {
-      // Log files are written synchronously, but a slow console buffers the line in memory, where it would be lost on exit.
+      // The reason also goes to standard error, because a slow console may still be buffering this log line when the process exits.
       log.error({ error }, reason)
       writeBlocking(`${reason} (${reasonOf(error)})\n`)
       process.exit(EXIT_CODE)

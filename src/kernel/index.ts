@@ -1,4 +1,4 @@
-// Exports only interfaces and small helpers, because every area and test imports this file. To run a kernel, import kernel.ts.
+// Nearly every module and test imports this file, so it exports only interfaces and small helpers. To run a kernel, import kernel.ts.
 export {
   ADDRESS_FORMS,
   bareHost,

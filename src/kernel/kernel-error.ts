@@ -3,10 +3,10 @@ import { KERNEL_ERRORS, type KernelErrorCode } from './kernel-error-table.js'
 type Placeholder<Text> = Text extends `${string}{${infer Name}}${infer Rest}`
   ? Word<Name> | Placeholder<Rest>
   : never
-/** Excludes names that contain a space. In a remedy, such text in braces is sample code rather than a placeholder. */
+/** Excludes names that contain a space. Braces around text with a space are sample code in a remedy, not a placeholder. */
 type Word<Name> = Name extends `${string} ${string}` ? never : Name
 
-/** The placeholder values that the message and remedy of an error code require. */
+/** The values needed to fill the placeholders in an error code's message and remedy. */
 export type KernelErrorValues<Code extends KernelErrorCode> = Readonly<
   Record<Placeholder<(typeof KERNEL_ERRORS)[Code]['message' | 'remedy']>, string>
 >
@@ -26,7 +26,7 @@ export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends
   }
 }
 
-/** Wraps an error that a plugin's `register`, `start` or `stop` threw. */
+/** Wraps an error thrown by a plugin's `register`, `start` or `stop`. */
 export function pluginError(code: KernelErrorCode & `${string}_FAILED`, plugin: string, cause: unknown) {
   return new KernelError(code, { plugin, reason: reasonOf(cause) }, { cause })
 }

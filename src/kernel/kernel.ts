@@ -122,7 +122,7 @@ export class Kernel {
     for (const line of this.explain()) this.log.debug(line)
   }
 
-  /** Stops the plugins in reverse order and closes the log. Continues past plugins that fail to stop, and resolves with their errors. */
+  /** Stops the plugins in reverse order and closes the log. Continues if a plugin fails to stop, and resolves with the collected errors. */
   stop(): Promise<readonly KernelError[]> {
     this.#stopping ??= this.#stop()
     return this.#stopping
@@ -152,7 +152,7 @@ export class Kernel {
     } else this.log.error({ error }, 'startup failed')
   }
 
-  /** Binds the services of all plugins. Offline tools that work on the data of a stopped node call this instead of `start`. */
+  /** Binds the services of all plugins. Offline tools call this instead of `start` to work on the data of a stopped node. */
   register(): void {
     registerPlugins(this.selection.plugins, {
       container: this.#container,

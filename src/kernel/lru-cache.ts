@@ -3,7 +3,7 @@ import type { Clock } from './clock.js'
 
 export interface CacheExpiry {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Time to live since an entry was last set. An expired entry counts towards `size` until it is evicted or purged. */
+  /** Time to live, measured from when an entry was last set. An expired entry counts towards `size` until it is evicted or purged. */
   readonly ttlMs: number
 }
 

@@ -50,7 +50,7 @@ export interface PropertyDeclaration<Name extends string = string> {
   readonly sensitive?: boolean
 }
 
-/** What a plugin's `check` can find out about the other plugins. */
+/** Gives a plugin's `check` hook information about the other plugins. */
 export interface CheckContext {
   /** Returns whether any selected plugin provides the service. */
   isProvided(service: Token<unknown>): boolean
@@ -82,7 +82,7 @@ export interface Plugin<State = unknown, Own extends string = never> {
   readonly optional?: readonly Token<unknown>[]
   /** Extension points that this plugin contributes to. */
   readonly extends?: readonly Token<unknown>[]
-  /** Extension points whose contributors must have started before this plugin starts. */
+  /** Extension points that this plugin reads. Their contributors start before this plugin. */
   readonly collects?: readonly Token<unknown>[]
   /** Timeout for `start`. Defaults to 30 s. */
   readonly startDeadlineMs?: number
@@ -92,13 +92,13 @@ export interface Plugin<State = unknown, Own extends string = never> {
   register?(context: RegisterContext<Own>): void
   /** Starts the plugin, for example by opening files or listening on ports. The result is passed to `stop`. */
   start?(context: PluginContext<Own>): Promise<State> | State
-  /** Validates the configuration for `myelin config check`, such as the files it refers to. Must have no side effects. */
+  /** Validates the configuration, including any files that it refers to, for `myelin config check`. Must have no side effects. */
   check?(settings: Settings<Own>, context: CheckContext): Promise<Findings>
   /** Stops the plugin. Plugins stop in reverse startup order. Not called if this plugin's `start` failed. */
   stop?(context: PluginContext<Own>, state: State): Promise<void> | void
 }
 
-/** Defines a plugin. It only returns its argument, which lets TypeScript infer `State` and the plugin's own property names. */
+/** Returns its argument unchanged. Wrapping a plugin in this call lets TypeScript infer `State` and the plugin's own property names. */
 export function definePlugin<State, Own extends string = never>(
   plugin: Plugin<State, NoInfer<Own | MapPrefix<Own>>> & {
     readonly config?: readonly PropertyDeclaration<Own>[]

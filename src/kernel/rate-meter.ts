@@ -23,7 +23,7 @@ export class RateMeter {
     this.#count += count
   }
 
-  /** Returns the rate per second, rounded down, over the last `minutes` (at most 15) or the lifetime of the meter, whichever is shorter. */
+  /** Returns the rate per second over the last `minutes` (at most 15), rounded down. A younger meter averages over its lifetime instead. */
   rate(minutes: number): number {
     this.#advance()
     const seconds = Math.max(1, Math.min(minutes * 60, this.#second - this.#startSecond + 1, WINDOW_SECONDS))

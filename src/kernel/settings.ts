@@ -5,9 +5,9 @@ import { token } from './token.js'
 export type MapPrefix<Name> = Name extends `${infer Prefix}.<${string}` ? Prefix : never
 
 /**
- * The validated configuration, read by canonical property name (`axoniq.axonserver.port`). Reading an undeclared name, or using a getter
- * that does not match the property's type, is a programming error and throws. The compiler accepts only built-in names and `Own`, the names
- * that a plugin declares in `config`.
+ * The validated configuration. Properties are read by canonical name (`axoniq.axonserver.port`). A getter throws if the name is undeclared
+ * or the property has a different type; both are programming errors. The compiler accepts only built-in names and those in `Own`, which
+ * are the names that a plugin declares in `config`.
  */
 export interface Settings<Own extends string = never> {
   /** Returns a number, with durations in milliseconds and sizes in bytes. Throws if the property is unset and has no default. */
@@ -22,7 +22,7 @@ export interface Settings<Own extends string = never> {
   list(name: PropertyName | Own): readonly string[]
   /** Returns all `prefix.<key>` entries by key, preserving the spelling of the keys. */
   map(prefix: MapPrefix<PropertyName> | Own): ReadonlyMap<string, string>
-  /** Returns the absolute paths in all path properties, including defaults, plus the `config` directory. */
+  /** Returns the `config` directory and the value of every path property, including defaults. All paths are absolute. */
   paths(): readonly string[]
   /** Returns whether the property is set explicitly rather than by its default. */
   isSet(name: PropertyName | Own): boolean

@@ -10,7 +10,7 @@ import { QueryError } from './syntax/query-error.js'
 export interface SearchOptions {
   readonly query: string
   readonly nowMs: number
-  /** Whether results that show whole events include the `tags` column. */
+  /** Whether to include the `tags` column when a result shows whole events. */
   readonly hasTags: boolean
   /** axoniq.axonserver.query.limit */
   readonly defaultLimit: number

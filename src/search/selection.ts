@@ -23,11 +23,11 @@ export interface Selection {
   readonly paths: readonly PayloadPath[]
 }
 
-/** The result for one event: false if it is filtered out, true if no path yields a sequence key, and otherwise the CRC-32 of the key. */
+/** The result for one event: the CRC-32 of its sequence key, true if it matches but has no key, or false if it is filtered out. */
 export type SelectionResult = boolean | number
 
 /**
- * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. If a condition throws for an event, it evaluates to false.
+ * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. A condition that throws during evaluation counts as false.
  * The returned function has no time limit, so it must not run on the node's main thread.
  */
 export function compileSelection({

@@ -5,12 +5,16 @@ import type { IncomingRequest } from '../incoming-request.js'
 export const CROSS_ORIGIN_MESSAGE =
   'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
 
-/** GETs that are treated as mutations. They transfer leadership, create a backup, or start a search, whose timing can leak event data. */
+/**
+ * GET operations that need the same protection as mutations. They transfer leadership, create a backup, or start a search. A search is
+ * included because its timing can leak event data.
+ */
 const MUTATING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'])
 
 /**
- * Returns whether a mutating request comes from a page of another origin (CSRF). Browsers attach the user's login to requests from any
- * page. `Sec-Fetch-Site` (Fetch Metadata) reveals the origin. Over plain HTTP, browsers send only `Origin`, or `Referer` for a GET.
+ * Returns whether a mutating request comes from a page of another origin (CSRF). Browsers attach the user's credentials no matter which
+ * page sends the request. The `Sec-Fetch-Site` header identifies such requests, but browsers omit it over plain HTTP. In that case the
+ * check uses `Origin`, or `Referer` for a GET.
  */
 export function isCrossOriginMutation(method: string, headers: IncomingHttpHeaders, operation = ''): boolean {
   const isReading = method === 'GET' || method === 'HEAD'
@@ -21,8 +25,8 @@ export function isCrossOriginMutation(method: string, headers: IncomingHttpHeade
   if (page === undefined) return false
   const origin = URL.parse(page)
   if (origin === null || origin.host === '') return true
-  // X-Forwarded-Host is safe to use without a trusted proxy. A cross-origin page can add a header only through CORS, which this server
-  // never allows.
+  // X-Forwarded-Host is safe to use even without a trusted proxy. A cross-origin page would need CORS permission to set it, and this server
+  // never grants that.
   const hosts = [headers.host ?? '', ...String(headers['x-forwarded-host'] ?? '').split(',')]
   return !hosts.some(host => URL.parse(`${origin.protocol}//${host.trim()}`)?.host === origin.host)
 }

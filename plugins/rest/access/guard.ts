@@ -16,15 +16,15 @@ import { rejectCrossOriginMutation } from './cross-origin.js'
 import type { Sessions } from './sessions.js'
 
 /**
- * Authenticates and authorizes a request before its body is read, and sets its `rights`. Resolves with a login challenge to send if the
- * caller is not authenticated, and with undefined if the request may proceed. Rejects with AXONIQ-1001 if the caller lacks the permission.
+ * Authenticates and authorizes a request before its body is read, and sets its `rights`. Resolves with undefined if the request may
+ * proceed, or with a login challenge if the caller is not authenticated. Rejects with AXONIQ-1001 if the caller lacks the permission.
  */
 export type Guard = (request: IncomingRequest) => Promise<HttpResponse | undefined>
 
 export interface GuardOptions {
   readonly gate: AccessGate
   readonly sessions: Sessions
-  /** Returns the application that a connection's client certificate identifies. */
+  /** Returns the name of the application identified by the connection's client certificate. */
   readonly clientOf: (socket: Socket) => string | undefined
 }
 
@@ -46,7 +46,7 @@ export function createGuard(options: GuardOptions): Guard {
   }
 }
 
-/** Authorizes a request again once its body has arrived. A caller could otherwise delay the body until after its permission is revoked. */
+/** Authorizes a request again once its body has arrived. Otherwise a caller could keep using a revoked permission by delaying the body. */
 export function recheckAfterBody(request: IncomingRequest): void {
   if (request.body === undefined || isOpen(request)) return
   request.rights.check(undefined)
@@ -73,7 +73,7 @@ function authorize(request: IncomingRequest): void {
   if (request.route?.operation !== 'AUTHENTICATED') checkPermission(request)
 }
 
-/** Returns the contexts named in the query string and the header. Throws if those disagree, because a route reads only one source. */
+/** Returns the contexts named in the query string or the header. Throws if the two disagree, because a handler reads only one of them. */
 function namedContexts(request: IncomingRequest): readonly string[] | undefined {
   const values = [
     queryValue(request, 'context'),
@@ -90,8 +90,8 @@ function namedContexts(request: IncomingRequest): readonly string[] | undefined 
 }
 
 /**
- * Returns whether a request needs no credentials. The start page needs a login only for browsers; other clients, such as load balancers,
- * get a fixed text.
+ * Returns whether a request needs no credentials. For the start page, only browsers must log in. Other clients, such as load balancers,
+ * receive a fixed text.
  */
 function isOpen(request: IncomingRequest): boolean {
   return request.route?.operation === 'OPEN' || (isStartPage(request) && !isBrowser(request))
@@ -101,7 +101,7 @@ function isStartPage({ route }: IncomingRequest): boolean {
   return route?.method === 'GET' && route.path === '/'
 }
 
-/** Authenticates the caller of an open route if possible, because authenticated callers may see more, such as health details. */
+/** On a route that needs no credentials, still tries to authenticate the caller, who may then see more, such as health details. */
 async function optionalRights(request: IncomingRequest, options: GuardOptions): Promise<CallRights> {
   const { gate } = options
   try {
@@ -114,7 +114,7 @@ async function optionalRights(request: IncomingRequest, options: GuardOptions): 
   }
 }
 
-/** Authenticates the caller. Returns the error for a wrong password instead of throwing, so that a 401 makes a browser prompt again. */
+/** Authenticates the caller. A wrong-password error is returned, not thrown. It becomes a 401, which makes a browser prompt again. */
 async function authenticate(
   request: IncomingRequest,
   options: GuardOptions
@@ -151,7 +151,7 @@ async function ambientIdentity(
   }
 }
 
-/** Reads all credentials of a request except Basic credentials, which must go through `login` so that password guessing is throttled. */
+/** Reads a request's credentials, except for Basic authentication. Passwords must go through `login`, which throttles guessing. */
 function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): Credentials {
   return {
     token: accessToken(request),
@@ -161,7 +161,7 @@ function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): 
   }
 }
 
-/** Reads the access token from a header, or from a query parameter because a browser's `EventSource` cannot send headers. */
+/** Reads the access token from a header or a query parameter. A browser's `EventSource` needs the latter: it cannot send headers. */
 function accessToken(request: IncomingRequest): string | undefined {
   for (const name of TOKEN_HEADERS) {
     const value = request.headers[name]

@@ -28,9 +28,9 @@ export function checkHostHeader(headers: IncomingHttpHeaders, allowedHosts: read
 }
 
 /**
- * Detects a browser that uses plain HTTP. A page can change `User-Agent` and hide `Referer`, but it can neither remove `Accept-Language`
- * nor add `Sec-Fetch-Mode`. Browsers send `Sec-Fetch-Mode` only to localhost and over HTTPS, where the certificate authenticates the host
- * name. Node's `fetch` sends both headers, so it is not mistaken for a browser.
+ * Detects a browser that uses plain HTTP: it sends `Accept-Language` but not `Sec-Fetch-Mode`. A page cannot fake either condition,
+ * although it can change `User-Agent` and hide `Referer`. Browsers send `Sec-Fetch-Mode` only to localhost and over HTTPS, where the
+ * certificate authenticates the host name. Node's `fetch` sends both headers, so it is not mistaken for a browser.
  */
 function isBrowserWithoutTls(headers: IncomingHttpHeaders): boolean {
   return (

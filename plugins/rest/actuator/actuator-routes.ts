@@ -24,11 +24,11 @@ interface Endpoint {
   readonly routes: readonly HttpRoute[]
 }
 
-/** Returns the routes of the exposed `/actuator` endpoints, and the route that links to them. */
+/** Returns the routes of the exposed `/actuator` endpoints, plus an index route that lists them. */
 export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
   const endpoints = allEndpoints(options).filter(({ name }) => options.exposes(name))
   const routes = endpoints.flatMap(endpoint => endpoint.routes)
-  // An empty base path has no list of links, because `/` is the dashboard.
+  // If the base path is empty, omit the index route, because `/` serves the dashboard.
   if (options.basePath === '' || options.hidesLinks) return routes
   const Link = Type.Object({ href: Type.String(), templated: Type.Boolean() })
   const linksRoute = defineRoute({

@@ -99,7 +99,7 @@ function shared(check: HealthCheck): HealthCheck {
   return { name: check.name, check: coalesced(systemClock, () => check.check()) }
 }
 
-/** Runs a check. If it throws, its component is reported as DOWN instead of failing the request. */
+/** Runs a check. If the check throws, its component is reported as DOWN and the request does not fail. */
 async function runCheck(check: HealthCheck): Promise<Health> {
   try {
     return await check.check()

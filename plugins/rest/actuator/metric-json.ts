@@ -1,7 +1,7 @@
 import type { Measurement } from '../../../src/kernel/index.js'
 import { PERCENTILE_SUFFIX, percentilesSeconds, QUANTILES } from './percentiles.js'
 
-/** Returns the JSON of one metric in `/actuator/metrics`: the sum of `measurements`, which differ only in their tags. */
+/** Returns the JSON of one metric in `/actuator/metrics`. Its value is the sum of `measurements`, which differ only in their tags. */
 export function metricJson(measurements: readonly Measurement[]): string {
   return describe(measurements[0]!, statistics(measurements), availableTags(measurements))
 }
@@ -62,8 +62,8 @@ function statistic(name: string, value: number): string {
 }
 
 /**
- * Formats a number with a decimal point, which clients expect even in exponent notation (`1.0e+21`). NaN and infinity become strings,
- * because JSON cannot represent them.
+ * Formats a number so that it always has a decimal point. Clients expect one even in exponent notation (`1.0e+21`). NaN and infinity
+ * become strings, because JSON cannot represent them.
  */
 function decimal(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`

@@ -11,7 +11,7 @@ const WINDOW_MS = 3 * 60_000
 /** Maximum number of distinct combinations of route, method and status. Normal use stays far below it. */
 const ROUTES_MAX = 2000
 
-/** Measures HTTP requests by route pattern, because clients can send arbitrarily many paths. Unmatched requests are counted together. */
+/** Measures HTTP requests per route pattern, because the number of distinct paths is unbounded. Unmatched requests are grouped. */
 export class RequestMeters implements MetricsSource {
   readonly #routes = new Map<string, Route>()
 

@@ -15,7 +15,7 @@ const PLACEHOLDERS: Readonly<Record<string, unknown>> = {
   boolean: false
 }
 
-/** Returns a body schema in which every optional member may also be `null`, which is what Java clients send for unset fields. */
+/** Returns a body schema that also allows `null` for every optional member, because Java clients send `null` for unset fields. */
 export function allowNulls(schema: JsonSchema): JsonSchema {
   const { properties, items, required = [] }: Structure = schema
   if (typeof items === 'object') return { ...schema, items: allowNulls(items) }

@@ -8,7 +8,7 @@ import {
 import { type IncomingRequest, parseJsonBody } from '../incoming-request.js'
 import { allowNulls, deleteNulls } from './schemas.js'
 
-/** The spellings of booleans that Spring accepts, and that existing scripts therefore use. */
+/** The boolean spellings that Spring accepts. Existing scripts rely on them. */
 const TRUE = /^(true|yes|on|1)$/i
 const FALSE = /^(false|no|off|0)$/i
 

@@ -69,7 +69,10 @@ function filesOf(directory: string, name: string): Files {
   return { certificateFile: `${base}.pem`, keyFile: `${base}.key` }
 }
 
-/** Reads the CA, or returns undefined if there is none. Throws if it is incomplete or expired: a new CA would break all existing trust. */
+/**
+ * Reads the CA, or returns undefined if there is none. An incomplete or expired CA causes an error and is not replaced, because no
+ * existing node or client would trust a new one.
+ */
 function readAuthority({ certificateFile, keyFile }: Files): IssuedCertificate | undefined {
   if (!existsSync(certificateFile) && !existsSync(keyFile)) return undefined
   try {

@@ -8,7 +8,7 @@ export interface KeyPair {
   readonly chain: readonly X509Certificate[]
 }
 
-/** Whether a certificate is used only for incoming connections, or also as a client certificate towards other nodes. */
+/** Whether a certificate serves only incoming connections, or is also presented as a client certificate when connecting to other nodes. */
 export type CertificatePurpose = 'server' | 'server and client'
 
 interface Origin {
@@ -22,7 +22,7 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const ANY_USAGE = '2.5.29.37.0'
 
-/** Throws `UnusableFileError` if every peer would reject the certificate, so that the operator finds out immediately. */
+/** Throws `UnusableFileError` for a certificate that every peer would reject. Failing early alerts the operator immediately. */
 export function checkKeyPair({ key, chain }: KeyPair, origin: Origin): void {
   const own = chain[0]!
   checkKey(key, chain, origin)
@@ -51,7 +51,7 @@ function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile
   )
 }
 
-/** Returns a hint if the internal port has its own chain but uses the shared key, which suggests that its own key was forgotten. */
+/** Returns a hint if the internal port has its own chain but uses the shared key. The operator probably forgot to set the internal key. */
 function internalKeyHint(chainFile: ConfiguredFile, keyFile: ConfiguredFile): string {
   const isForgotten = chainFile.property.includes('internal') && !keyFile.property.includes('internal')
   return isForgotten

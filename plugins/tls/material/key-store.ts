@@ -94,7 +94,7 @@ function bagsOf(store: pkcs12.Pkcs12Pfx, bagType: string): readonly pkcs12.Bag[]
   return store.getBags({ bagType })[bagType] ?? []
 }
 
-/** Builds the chain from `own` up to its last available issuer. The certificates in a key store are unordered. */
+/** Builds the chain by following issuers from `own` as far as possible, because the certificates in a key store are unordered. */
 function issuersOf(own: X509Certificate, all: readonly X509Certificate[]): readonly X509Certificate[] {
   const chain = [own]
   for (;;) {

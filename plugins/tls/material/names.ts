@@ -41,8 +41,8 @@ export function matchesHost(certificate: X509Certificate, host: string): boolean
 }
 
 /**
- * Reads the parsed CN field rather than the textual form of the name, because a requester can put arbitrary text into other fields,
- * including text that looks like a CN line.
+ * Reads the CN from the parsed fields. The textual form of the name is unsafe: whoever requests a certificate can put text that looks like
+ * a CN line into another field.
  */
 function onlyCommonName(fields: object): string | undefined {
   const { CN } = fields as { readonly CN?: string | readonly string[] }

@@ -3,7 +3,7 @@ import { DelayedTask } from './delayed-task.js'
 
 export interface BackgroundTaskOptions {
   readonly clock: Pick<Clock, 'after'>
-  /** Starts the next step, or returns undefined if there is nothing to do. On failure it must reject rather than throw. */
+  /** Starts the next step, or returns undefined if there is nothing to do. A failed step must reject, not throw synchronously. */
   readonly step: () => Promise<void> | undefined
   /** Called with the error of a failed step, unless the task has been stopped. It must not throw. */
   readonly onError: (error: unknown) => void

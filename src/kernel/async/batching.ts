@@ -7,8 +7,8 @@ const COOLDOWN_FACTOR = 9
 const COOLDOWN_MS_MAX = 250
 
 /**
- * Group commit, for work that costs about as much for many items as for one. Returns a function that submits an item. All items that
- * arrive while a batch waits for `mutex` are passed to one call of `work`, in order, and share its success or error.
+ * Implements group commit, for work that costs about the same for many items as for one. Returns a function that submits an item. Items
+ * are collected while their batch waits for `mutex`. They are then passed in order to one call of `work`, and share its outcome.
  */
 export function batched<T>(
   mutex: Mutex,
@@ -27,8 +27,8 @@ export function batched<T>(
 }
 
 /**
- * Protects an expensive operation that any client may request, such as running all health checks. Returns a function whose callers share
- * the next run of `work`, so more callers cost no more. No result is stale, because a run starts after all the calls that share it.
+ * Limits the cost of an expensive operation that any client may request, such as running all health checks. Concurrent callers of the
+ * returned function share the next run of `work`. Results are never stale, because a caller never joins a run that has already started.
  *
  * Each run is followed by a cooldown of nine times its duration, at most 250 ms. By default only the synchronous part of `work` is timed,
  * and runs may overlap. With `isSerial`, a run lasts until its promise has settled, and runs never overlap.

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../clock.js'
 
 /**
- * A task with one resettable timer, for retries, debouncing and polling: at most one run is scheduled at a time, and none after `stop`.
+ * A task with one resettable timer, for retries, debouncing and polling. At most one run is scheduled at a time, and none after `stop`.
  * The task may schedule its own next run. The timer does not keep the process alive.
  */
 export class DelayedTask {

@@ -1,4 +1,4 @@
-/** Tracks operations in progress, so that their owner can wait for them to finish before it closes the resources that they use. */
+/** Tracks operations in progress, so that a component can wait for them before closing its resources. */
 export class InFlight {
   readonly #operations = new Set<Promise<unknown>>()
 

@@ -22,7 +22,7 @@ export class KeyedQueue {
     this.#semaphore = new Semaphore(concurrency)
   }
 
-  /** Requests a run for `key`. Resolves when the first run that starts after this call has finished. */
+  /** Requests a run for `key`, and resolves when that run has finished. A run that was already in progress does not count. */
   run(key: string): Promise<void> {
     const state = this.#keys.get(key)
     if (state === undefined) return this.#start(key)

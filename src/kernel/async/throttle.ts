@@ -11,8 +11,8 @@ export interface ThrottleOptions {
   /** Maximum length of one pause. Any excess is discarded rather than carried over. Default: no limit. */
   readonly pauseMsMax?: number
   /**
-   * Maximum amount of unpaused time that is credited against later pauses, like the capacity of a token bucket. With the default of 0,
-   * pauses are added to the time that the work takes, so a busy disk or CPU slows the work further.
+   * Up to this much of the time spent working or idle is deducted from later pauses, like the capacity of a token bucket. With the default
+   * of 0, nothing is deducted, so a busy disk or CPU slows the work further.
    */
   readonly burstMs?: number
   /** When this signal is aborted, the current wait and all later waits reject with its reason. */
@@ -43,7 +43,7 @@ export class Throttle {
     this.#owedMs += this.options.costMs(amount)
   }
 
-  /** Reserves the accumulated pause and returns how many milliseconds the caller must wait, often 0. For callers with their own timer. */
+  /** Reserves the accumulated pause and returns the time to wait in milliseconds, often 0. Use this if the caller has its own timer. */
   reserve(): number {
     const { clock, pauseMsMax = Number.POSITIVE_INFINITY, burstMs = 0 } = this.options
     const dueMs = Math.floor(this.#owedMs)
@@ -64,7 +64,7 @@ export class Throttle {
     signal?.throwIfAborted()
   }
 
-  /** Charges `stepMs` and pauses. A sequential task with a duty cycle calls this between its steps. */
+  /** Charges `stepMs` and pauses. To enforce a duty cycle on a sequential task, call this between its steps. */
   async waitAfterStep(): Promise<void> {
     await this.wait(this.stepMs)
     this.#stepStartedMs = this.options.clock.monotonicMs()

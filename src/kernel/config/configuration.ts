@@ -15,7 +15,7 @@ import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 import { findUnknownKeys } from './unknown-keys.js'
 
 export interface LoadOptions extends ConfigurationInputs {
-  /** Properties that third-party plugins declare. Their names must be unique, which `collectDeclarations` checks. */
+  /** Properties declared by third-party plugins. `collectDeclarations` checks that their names are unique. */
   readonly declarations?: readonly PropertyDeclaration[]
 }
 
@@ -32,7 +32,7 @@ export interface Configuration extends ConfigurationReport {
 /** A configuration together with any errors found while reading it. */
 export interface ConfigurationResult extends Configuration {
   readonly problems: readonly string[]
-  /** Errors for security settings that would be ignored. They prevent startup, unless a plugin declares the setting. */
+  /** One error for each security setting that is set but would be ignored. These prevent startup, unless a plugin declares the setting. */
   readonly refusals: readonly string[]
   /** The subset of `warnings` that `myelin config check` reports as errors. */
   readonly exposures: readonly string[]
@@ -43,7 +43,7 @@ export function loadConfiguration(options: LoadOptions): Configuration {
   return requireValid(readConfiguration(options))
 }
 
-/** Throws a `ConfigurationError` if the configuration has errors, or has warnings while `myelin.config.strict` is enabled. */
+/** Throws a `ConfigurationError` if the configuration has errors. If `myelin.config.strict` is enabled, warnings count as errors. */
 export function requireValid(reading: ConfigurationResult): Configuration {
   const errors = [...reading.problems, ...reading.refusals]
   const strict = errors.length === 0 && reading.settings.boolean('myelin.config.strict')

@@ -2,7 +2,7 @@ import { ADDRESS_FORMS, parseAddress } from '../address.js'
 import type { PropertyIndex } from './property-index.js'
 import { describeValue, type ResolvedProperty } from './resolved-values.js'
 
-/** Free text, which may legitimately mention a property. */
+/** The value of this property is free text, so it may legitimately mention another property. */
 const DESCRIPTION = 'info.app.description'
 const FIRST_NODE = 'axoniq.axonserver.autocluster.first'
 const KEY_CHARACTERS_MAX = 120
@@ -25,7 +25,7 @@ export function* findMalformedValues(
   }
 }
 
-/** Returns the first property name that appears in the text as `name=`. No delimiter precedes the name, so every offset is tried. */
+/** Finds the first property name in the text that is followed by `=`. The name may start anywhere, so every offset is tried. */
 function propertyIn(text: string, index: PropertyIndex): string | undefined {
   for (const before of text.split('=', ASSIGNMENTS_MAX + 1).slice(0, -1)) {
     const [word = ''] = /[\w.[\]-]*$/.exec(before.trimEnd().slice(-KEY_CHARACTERS_MAX)) ?? []

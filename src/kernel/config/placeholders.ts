@@ -8,7 +8,7 @@ export interface PlaceholderValue {
 export interface PlaceholderResolver {
   /** Returns the explicitly set value of `name`, if any. `chain` holds the names being expanded, outermost first. */
   set(name: string, chain: readonly string[]): PlaceholderValue | undefined
-  /** Returns the property's default, which is used if the property is unset and the placeholder has no default of its own. */
+  /** Returns the built-in default of a property. It applies only if the property is unset and the placeholder specifies no default. */
   builtIn(name: string): string | undefined
 }
 

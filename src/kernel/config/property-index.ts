@@ -23,7 +23,7 @@ interface Plain {
 interface MapProperty {
   readonly property: Property
   readonly prefix: string
-  /** What follows the variable element, such as `client-id` in `registration.<provider>.client-id`. */
+  /** The part of the name after the `<...>` element, such as `client-id` in `registration.<provider>.client-id`. */
   readonly suffix: string
 }
 
@@ -128,7 +128,7 @@ function plainMatch({ property, viaAlias }: Plain, index?: number): PropertyMatc
 
 function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): PropertyMatch {
   const mapKey = suffix === '' ? key : `${key}.${suffix}`
-  // Environment variables do not preserve dots, dashes or case, so keys that differ only in those identify the same entry.
+  // Environment variables do not preserve dots, dashes or case, so map keys are compared without them.
   const id = `${property.name} ${normalizeEnvironmentName(key)}`
   return {
     property,

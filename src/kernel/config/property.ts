@@ -1,4 +1,4 @@
-/** The types that a plugin can declare a property with. */
+/** The types available to properties that plugins declare. */
 export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
 
 /** All property types, including those that only built-in properties use. */
@@ -8,7 +8,7 @@ export type DurationUnit = 'ms' | 's' | 'h'
 
 /** The definition of one property. Validation, docs/reference/configuration.md and the tests are all derived from these definitions. */
 export interface Property<Name extends string = string> {
-  /** The canonical kebab-case name. In a map property, `<...>` matches one element, or several if it ends the name. */
+  /** The canonical kebab-case name. In a map property, `<...>` matches one dot-separated element, or several if it is the last element. */
   readonly name: Name
   readonly group: string
   readonly type: ValueType
@@ -19,7 +19,7 @@ export interface Property<Name extends string = string> {
   readonly defaultText?: string
   /** The property whose value applies if this one is unset. */
   readonly inherits?: string
-  /** Alternative names, other than the spellings that `normalizeKey` already treats as equal. */
+  /** Alternative names. Spelling variants that `normalizeKey` already handles are not listed. */
   readonly aliases?: readonly string[]
   readonly sensitive?: boolean
   /** The unit of a duration given as a plain number. Defaults to milliseconds. */

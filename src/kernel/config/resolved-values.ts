@@ -31,7 +31,7 @@ export function mergeSources(sources: readonly ConfigurationSource[]): Map<strin
   for (const { matched } of sources) {
     for (const entry of matched) {
       const before = merged.get(entry.match.id)
-      // Map keys retain their spelling from the first source, because keys from environment variables are always lowercase.
+      // Keep the map key as the first source spelled it. An override from an environment variable would otherwise turn it into lowercase.
       merged.set(entry.match.id, before === undefined ? entry : { ...entry, match: before.match })
     }
   }
@@ -64,7 +64,7 @@ export function toList(value: string | readonly string[]): readonly string[] {
   return typeof value === 'string' ? parseList(value) : value
 }
 
-/** Returns the entries with unknown keys, which placeholders may still refer to. */
+/** Returns the entries whose keys are not known properties. Placeholders may still refer to these keys. */
 function freeKeys(sources: readonly ConfigurationSource[]): Map<string, RawEntry> {
   return new Map(sources.flatMap(({ unknown }) => unknown).map(entry => [normalizeKey(entry.key), entry]))
 }

@@ -3,7 +3,7 @@ import { normalizeKey } from './key.js'
 
 const LENGTH_MAX = 120
 
-/** Returns the name nearest to `key` by edit distance, or undefined if none is within `editsMax`, whose default grows with key length. */
+/** Returns the name nearest to `key`, or undefined if none is within `editsMax` edits. By default, longer keys are allowed more edits. */
 export function nearestName(key: string, names: Iterable<string>, editsMax?: number): string | undefined {
   if (key.length > LENGTH_MAX) return undefined
   const target = comparable(key)

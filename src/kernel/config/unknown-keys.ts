@@ -11,7 +11,7 @@ export interface UnknownKeys {
 /** Maximum number of suggestions per startup, because each takes a millisecond or two to compute. */
 const SUGGESTIONS_MAX = 20
 
-/** Finds unknown keys. Only those under `axoniq` or `myelin` cause a warning, because the files may be shared with other programs. */
+/** Finds unknown keys. Other programs may share the files, so only keys under `axoniq` or `myelin` cause a warning. */
 export function findUnknownKeys(sources: readonly ConfigurationSource[], index: PropertyIndex): UnknownKeys {
   const warnings: string[] = []
   const others: string[] = []

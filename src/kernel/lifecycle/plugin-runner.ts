@@ -29,7 +29,7 @@ export class PluginRunner {
 
   constructor(private readonly options: PluginRunnerOptions) {}
 
-  /** Starts the plugins. Rejects on the first failure or when `cancel` is aborted, in which case the caller must still call `stop`. */
+  /** Starts the plugins. Rejects on the first failure or when `cancel` is aborted. The caller must call `stop` even after a rejection. */
   async start(plugins: readonly Plugin[], cancel: AbortSignal): Promise<void> {
     for (const plugin of plugins) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugin.name })

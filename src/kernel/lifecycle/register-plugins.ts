@@ -8,7 +8,7 @@ import { serviceName, type Token } from '../token.js'
 export interface RegistrationOptions {
   readonly container: Container
   readonly settings: Settings
-  /** The selected provider of each service. Bindings of that service by other plugins are ignored. */
+  /** The selected provider of each service. If any other plugin binds the same service, that binding is ignored. */
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
   loggerFor(plugin: Plugin): Logger
 }
@@ -38,7 +38,7 @@ function checkProvidedServices(plugin: Plugin, { container, providers }: Registr
   }
 }
 
-/** Returns a view of the registry that restricts one plugin to the tokens in its manifest. */
+/** Returns a view of the registry through which a plugin can bind only the tokens listed in its manifest. */
 function pluginRegistry(plugin: Plugin, { container, providers }: RegistrationOptions): ServiceRegistry {
   const check = (token: Token<unknown>, factory: unknown, list: 'provides' | 'extends') => {
     const service = serviceName(token)

@@ -14,7 +14,7 @@ export interface LocatedPlugin {
   readonly isBuiltIn: boolean
 }
 
-/** The directories in which plugins are searched for. */
+/** The directories to search for plugins. */
 export interface PluginSearchPaths {
   /** The directory of the built-in plugins. */
   readonly builtIn: string

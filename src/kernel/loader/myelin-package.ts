@@ -17,8 +17,8 @@ type RegisterHooks = (hooks: { readonly resolve: Resolve }) => void
 let isExposed = false
 
 /**
- * Installs a resolve hook so that plugins can import `myelin/plugin` from locations where Node cannot find this package, such as a
- * directory mounted into a container. If Node does find an installed copy of the package, that copy takes precedence.
+ * Installs a resolve hook so that a plugin can import `myelin/plugin` from anywhere, such as a directory mounted into a container. The
+ * hook is only a fallback: if Node finds an installed copy of the package, that copy is used.
  */
 export function exposeMyelinPackage({ directory }: Product): void {
   if (isExposed) return
@@ -44,7 +44,7 @@ export function isMyelinSpecifier(specifier: string): boolean {
   return specifier === MYELIN_PACKAGE_NAME || specifier.startsWith(`${MYELIN_PACKAGE_NAME}/`)
 }
 
-/** Resolves a specifier against the running package, relying on a package's ability to import itself by name. */
+/** Resolves a specifier against the running Myelin package. This works because Node lets a package import itself by name. */
 export function resolveFromMyelin(specifier: string, directory: string) {
   const file = createRequire(join(directory, 'package.json')).resolve(specifier)
   return { url: pathToFileURL(file).href, shortCircuit: true }

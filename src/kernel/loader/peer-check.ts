@@ -41,7 +41,7 @@ function canResolveMyelin(file: string): boolean {
   }
 }
 
-/** Searches for the package's directory, because resolving the name fails for packages without a main export. */
+/** Returns whether a package is installed. Looks for its directory, because resolving by name fails if the package has no main export. */
 function canFind(name: string, file: string): boolean {
   const directories = createRequire(file).resolve.paths(name) ?? []
   return directories.some(directory => existsSync(join(directory, name, 'package.json')))

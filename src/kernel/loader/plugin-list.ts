@@ -4,7 +4,7 @@ import { KernelError } from '../kernel-error.js'
 export interface PluginList {
   /** Plugin names and paths, without `+` or `-` prefixes. */
   readonly entries: readonly string[]
-  /** A warning that lists the built-in plugins missing from an explicit list, and how to add them. */
+  /** A warning for an explicit list that omits built-in plugins. It names them and explains how to add them. */
   readonly advice?: string
 }
 

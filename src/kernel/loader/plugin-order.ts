@@ -9,9 +9,9 @@ interface Dependency {
 }
 
 /**
- * Sorts plugins topologically: providers before the plugins that use their services, and contributors before the plugins that collect their
- * contributions. Otherwise the order of `myelin.plugins` is preserved. `kernelServices` need no provider. `advice` is appended to a
- * KERNEL_SERVICE_MISSING error.
+ * Sorts plugins topologically. A service's provider comes before its users, and a contributor comes before the plugins that collect its
+ * contributions. Unrelated plugins keep their order from `myelin.plugins`. The services in `kernelServices` do not need a provider.
+ * `advice` is appended to a KERNEL_SERVICE_MISSING error.
  */
 export function orderPlugins(
   choice: ServiceChoice,

@@ -12,8 +12,8 @@ export interface ServiceChoice {
 }
 
 /**
- * Selects a provider for each service. Having several candidates is an error, unless `myelin.services.<service>` selects one of them. A
- * candidate that is not selected does not run, unless it provides another service that some plugin needs.
+ * Selects a provider for each service. If several plugins provide it, `myelin.services.<service>` must name one, or this throws. The other
+ * candidates do not run, unless they also provide a different service that some plugin needs.
  */
 export function chooseServices(
   plugins: readonly Plugin[],
@@ -76,13 +76,13 @@ function checkNames(
   }
 }
 
-/** Matches a short name (`KeyValueStore`) or a full name (`storage/KeyValueStore@1`). Ignores case, for environment variables. */
+/** Matches a short name (`KeyValueStore`) or a full name (`storage/KeyValueStore@1`). Ignores case to support environment variables. */
 function namesService(written: string, token: Token<unknown>): boolean {
   const name = written.toLowerCase()
   return name === serviceName(token).toLowerCase() || name === tokenName(token).toLowerCase()
 }
 
-/** Returns the unselected providers that no other plugin needs. Loops, because excluding a plugin may make its providers unneeded. */
+/** Returns the unselected providers that no other plugin needs. Repeats until stable: removing one may make its dependencies unneeded. */
 function findUnneeded(
   plugins: readonly Plugin[],
   providers: ReadonlyMap<Token<unknown>, Plugin>,

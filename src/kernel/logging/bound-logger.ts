@@ -10,7 +10,7 @@ export interface LoggerCore {
 
 type PinoMethod = 'trace' | 'debug' | 'info' | 'warn' | 'error'
 
-/** Creates a logger with the given bindings. It caches its level until any level in the table changes. */
+/** Creates a logger with the given bindings. The logger caches its level, and refreshes it after any change to the level table. */
 export function createBoundLogger(core: LoggerCore, bindings: Readonly<Record<string, unknown>>): Logger {
   const name = sanitizeText(String(bindings.logger))
   const { logger: _, ...fields } = bindings

@@ -11,7 +11,7 @@ const CLOSE_TIMEOUT_MS = 1000
 const broken = new WeakSet<LogStream>()
 const guarded = new WeakSet<LogStream>()
 
-/** Writes records to standard output. Drops them if the reader has gone away or is too slow, so that logging never blocks the server. */
+/** Writes records to standard output. Drops records if the pipe is closed or its reader is too slow, so that logging never blocks. */
 export class ConsoleOutput {
   droppedRecords = 0
 

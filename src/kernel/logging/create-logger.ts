@@ -12,7 +12,7 @@ import { formatTextLine, type LogRecord } from './text-layout.js'
 const DEFAULT_NAME = 'io.axoniq.axonserver'
 const OWN_NAME = 'io.axoniq.axonserver.logging'
 
-/** Creates the root logger, which writes to `output` and to the configured log files, and returns the handle that controls it. */
+/** Creates the root logger, which writes to `output` and to the configured log files. Also returns its `LoggerControl`. */
 export function createLogger(
   settings: Settings,
   output: LogStream = process.stdout,

@@ -87,7 +87,7 @@ export class LevelTable {
     return this.#configured.get(key)?.level ?? this.#defaultAt(key)
   }
 
-  /** Returns a logger's default level, or undefined if an ancestor has a configured level or the root's level is more verbose. */
+  /** Returns a logger's default level. Returns undefined if a level is configured for an ancestor, or if the root level is more verbose. */
   #defaultAt(key: string): Level | undefined {
     const entry = DEFAULTS.find(({ name }) => keyOf(name) === key)
     if (entry === undefined || key === ROOT_KEY) return entry?.level

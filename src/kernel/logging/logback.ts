@@ -11,8 +11,8 @@ export interface LogbackFiles {
 const FILE_BYTES_MAX = 1024 * 1024
 
 /**
- * Extracts the likely paths of the main log and the audit log from a Logback configuration. Paths that contain variables fall back to the
- * conventional names. Returns undefined if the file is missing or unreadable.
+ * Extracts the likely paths of the main log and the audit log from a Logback configuration. If a path contains variables, the conventional
+ * file name is used instead. Returns undefined if the configuration file is missing or unreadable.
  */
 export function readLogbackFiles(path: string, cwd: string): LogbackFiles | undefined {
   const xml = readXml(path)

@@ -6,8 +6,8 @@ import type { Level, LoggerLevel } from './level-table.js'
 export interface LoggerControl {
   readonly logger: Logger
   /**
-   * Sets the level of a logger and of descendants that have no level of their own, or clears it if `level` is undefined. Returns false if
-   * too many loggers already have a level.
+   * Sets the level of a logger, or clears it if `level` is undefined. Descendants inherit the level unless they have their own. Returns
+   * false if too many loggers already have a level.
    */
   setLevel(name: string, level: Level | undefined): boolean
   /** Returns the levels of all configured and known loggers by name, `ROOT` first. */

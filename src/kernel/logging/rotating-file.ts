@@ -7,7 +7,7 @@ export interface RotatingFileOptions {
   readonly bytesMax: number
   /** Number of rotated files to retain, as `path.1` (the newest) to `path.n`. */
   readonly historyMax: number
-  /** Called on the first failure, and not again until a write has succeeded. */
+  /** Called when a write fails. Further failures are not reported until a write has succeeded. */
   readonly onFailure: (error: Error) => void
 }
 
@@ -15,7 +15,7 @@ const RETRY_MS = 10_000
 
 /**
  * A log file with size-based rotation. Drops records while the disk is full or read-only. Writes are synchronous, so the last lines survive
- * `process.exit`. The `rotating-file-stream` package would lose those lines, and closes permanently on ENOSPC.
+ * `process.exit`. The `rotating-file-stream` package is unsuitable: it would lose those lines, and it closes permanently on ENOSPC.
  */
 export class RotatingFile {
   droppedRecords = 0

@@ -6,8 +6,8 @@ import { type ColumnReader, EVENT_COLUMNS } from './event-columns.js'
 import { FUNCTIONS, type QueryFunction } from './functions.js'
 
 /**
- * Evaluates an expression for one row. Aggregate functions keep their state in `accumulators`, so pass the same initially empty array for
- * all rows of a group.
+ * Evaluates an expression for one row. Aggregate functions keep their state in `accumulators`. Start each group with an empty array, and
+ * pass that same array for all of its rows.
  */
 export type Evaluate = (cells: ColumnReader, accumulators: Accumulator[]) => Value
 

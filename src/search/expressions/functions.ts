@@ -5,14 +5,14 @@ import { dateFormat } from './date-format.js'
 import { jsonPath } from './json-path.js'
 import { xmlPath } from './xml-path.js'
 
-/** A function or operator of the query language. The compiler adds the query position to any error that it throws. */
+/** A function or operator of the query language. If it throws, the compiler adds its position in the query to the error. */
 export type QueryFunction = {
   readonly arity: readonly [least: number, most: number]
   /** The name of the result column. Defaults to the function's name. */
   readonly alias?: string
 } & (
   | { apply(...args: Value[]): Value }
-  /** Parses the arguments after the first in advance. Used when they are expensive to parse, as regular expressions are. */
+  /** Pre-parses every argument except the first. Used for arguments that are expensive to parse, such as regular expressions. */
   | { prepare(...options: string[]): (subject: Value) => Value }
 )
 

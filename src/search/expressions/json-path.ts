@@ -8,8 +8,8 @@ const STEP = /\.([\p{L}\p{N}_@$-]+)|\[(-?\d+)\]|\['([^'\\]*)'\]|\["([^"\\]*)"\]/
 const QUOTED = /'(\\.|[^'\\])*'|"(\\.|[^"\\])*"/g
 
 /**
- * Compiles a JSONPath (RFC 9535). A path of only names and indexes yields a single value; any other path yields a list. A document that is
- * not valid JSON yields null.
+ * Compiles a JSONPath (RFC 9535). A path that consists only of names and indexes yields a single value; any other path yields a list. A
+ * document that is not valid JSON yields null.
  */
 export function jsonPath(text: string): (document: string) => Value {
   const path = text.startsWith('$') ? text : `$.${text}`

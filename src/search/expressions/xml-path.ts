@@ -3,7 +3,7 @@ import type { Document, Node } from '@xmldom/xmldom'
 import { parseNumber } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
 
-/** The subset of `xpath` that we use. Its own typings would add the DOM types to the whole project. */
+/** The subset of the `xpath` package that we use. The package's own typings would add the DOM types to the whole project. */
 interface ParsedPath {
   select(on: Subject): Node[]
   evaluateString(on: Subject): string

@@ -3,7 +3,7 @@ import type { Row, RowId, RowSink } from './row.js'
 
 /** Retains only the `count` rows with the highest ids. */
 export class Limit implements RowSink {
-  /** Sorted in ascending order from `#first`. Earlier entries have been evicted and are trimmed periodically. */
+  /** The ids from index `#first` onward are live and in ascending order. Earlier ids have been evicted, and are trimmed periodically. */
   #ids: RowId[] = []
   #first = 0
   readonly #keys = new Set<RowId['key']>()

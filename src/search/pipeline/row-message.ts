@@ -55,7 +55,7 @@ export function typedValue(value: Value): TypedValue {
   return value.scale === 0 && BigInt.asIntN(64, value.units) === value.units ? value.units : Number(value)
 }
 
-/** Converts keys to wire types. Nulls are omitted, as the protocol requires. A long string is truncated, with a hash to keep it unique. */
+/** Converts keys to wire types, omitting nulls as the protocol requires. Long strings are truncated and get a hash to stay unique. */
 function keyValues(values: Value[]): TypedValue[] {
   return values
     .filter(value => value !== null)

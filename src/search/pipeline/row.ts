@@ -4,7 +4,7 @@ import type { Value } from '../values/value.js'
 /** Identifies a row by an event's token or by a group's keys. */
 export interface RowId {
   readonly values: Value[]
-  /** A map key that is equal for equal `values`. */
+  /** A key for use in a `Map`. Ids with equal `values` have equal keys. */
   readonly key: string | number
 }
 

@@ -7,7 +7,7 @@ export interface Scope {
   /** Inclusive; may be infinite. */
   toToken: number
   sinceMs: number | undefined
-  /** If set, only this aggregate is read, and its sequence numbers replace the tokens. */
+  /** If set, only this aggregate's events are read, and their sequence numbers are used as tokens. */
   aggregateId?: string
   /** If set, only this many of the newest events are read. */
   newest?: number

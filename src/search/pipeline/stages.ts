@@ -68,7 +68,7 @@ function filter(condition: Term, columns: readonly string[]): Stage {
   return {
     columns,
     connect: next => ({
-      // Remove a rejected row, because an earlier version of a group's row may have passed. Sinks ignore the removal of an unknown row.
+      // Remove a row that fails the filter, because a group's row may have passed before it was updated. Sinks ignore unknown rows.
       put: row => (isTrue(evaluate(row.cells, accumulators)) ? next.put(row) : next.remove(row.id)),
       remove: id => next.remove(id)
     })
@@ -98,7 +98,7 @@ function sortBy(terms: readonly Term[], columns: readonly string[]): Stage {
   }
 }
 
-/** Creates a grouping stage. Without keys, all rows form a single group, and the output column names are its id. */
+/** Creates a grouping stage. If there are no keys, all rows form a single group, whose id is the list of output column names. */
 function group(
   { keys, values }: Record<'keys' | 'values', readonly Term[]>,
   before: readonly string[],

@@ -3,7 +3,7 @@ import { QueryError } from './query-error.js'
 import { timeUnit } from './time-window.js'
 import { type Token, tokenize, unquote } from './tokens.js'
 
-/** A node of the syntax tree. Operators and lists are also calls, and call names are lowercase. `at` is the offset in the query. */
+/** A node of the syntax tree. Operators and lists are represented as calls. Call names are lowercase. `at` is the offset in the query. */
 export type Term = { readonly at: number; readonly alias?: string } & (
   | { readonly kind: 'literal'; readonly value: string | Numeric }
   | { readonly kind: 'column'; readonly name: string }
@@ -14,7 +14,7 @@ export type Call = Extract<Term, { kind: 'call' }>
 /** A parsed query. */
 export interface Query {
   readonly stages: readonly Term[]
-  /** The latest start time of any time window in the query, in milliseconds since the epoch. Undefined if the query has no window. */
+  /** The start of the query's narrowest time window, in milliseconds since the epoch. Undefined if the query has no window. */
   readonly sinceMs: number | undefined
 }
 

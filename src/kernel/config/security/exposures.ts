@@ -10,8 +10,8 @@ export interface Exposure {
 }
 
 /**
- * Finds ports that let callers bypass mutual TLS, even though all settings are valid and in effect. These exposures do not prevent startup,
- * because a firewall may block the port. They are errors in `myelin config check`, and warnings in the log and `myelin status`.
+ * Finds ports on which callers can bypass mutual TLS, even though all settings are valid and in effect. An exposure does not prevent
+ * startup, because a firewall may block the port. `myelin config check` reports it as an error; the log and `myelin status` only warn.
  */
 export function findExposures(settings: Settings): Exposure[] {
   const isMutual =

@@ -75,7 +75,7 @@ export const KNOWN_RULES: readonly SecurityRule[] = [
   }
 ]
 
-/** Evaluates a TLS setting for a port without TLS. `isExplicitlyDisabled` means that TLS is set to false rather than left unset. */
+/** Evaluates a TLS setting for a port on which TLS is off. `isExplicitlyDisabled` is true if TLS was set to false, not left unset. */
 function withoutTls(
   { id, value }: SecuritySetting,
   isExplicitlyDisabled: boolean,

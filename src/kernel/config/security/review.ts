@@ -27,7 +27,7 @@ export interface SecurityReview {
   readonly exposures: readonly string[]
 }
 
-/** Properties in which a typo would leave the node unprotected. */
+/** Properties that enable a protection. A typo in one of these names would leave the node unprotected. */
 const SWITCHES: readonly PropertyName[] = [
   'axoniq.axonserver.accesscontrol.enabled',
   'axoniq.axonserver.ssl.enabled',
@@ -118,7 +118,7 @@ function switchMeantBy({ id, key }: SecuritySetting): string | undefined {
   return nearestName(name, SWITCHES, id.length < SHORT_KEY_LENGTH ? 0 : 2)
 }
 
-/** Yields protections that one source enables but a higher-priority source sets to empty, as an unfilled template variable would. */
+/** Yields protections that are enabled in one source but overridden with an empty value, typically by an unfilled template variable. */
 function* blankedSwitches(
   sources: readonly ConfigurationSource[],
   { set }: ResolvedValues
@@ -130,7 +130,7 @@ function* blankedSwitches(
   }
 }
 
-/** Groups the unknown keys by id. Each id maps to the entry, or the list items, from the highest-priority source that sets it. */
+/** Groups the unknown keys by id, keeping only the entries from the highest-priority source. A list may have one entry per item. */
 function unknownEntries(sources: readonly ConfigurationSource[]): Map<string, RawEntry[]> {
   const strongest = new Map<string, RawEntry[]>()
   for (const { unknown, foreign = [] } of sources) {

@@ -18,15 +18,15 @@ export interface ActiveProtections {
   readonly hasAccessControl: boolean
 }
 
-/** The consequence of ignoring a setting. `text` completes a message that starts with the key, and includes the remedy. */
+/** The consequence of ignoring a setting. The message consists of the key followed by `text`, which includes the remedy. */
 export interface RuleOutcome {
   readonly action: 'refuse' | 'warn'
   readonly text: string
 }
 
 /**
- * A security rule. The first rule whose `keys` match a setting's `id` applies. `evaluate` returns undefined if the setting takes effect, or
- * if the node is already at least as strict as the setting requests.
+ * A security rule. A setting is evaluated by the first rule whose `keys` pattern matches its `id`. `evaluate` returns undefined if the
+ * setting takes effect, or if the node is already at least as strict as the setting requests.
  */
 export interface SecurityRule {
   readonly keys: RegExp

@@ -5,7 +5,7 @@ import type { RawEntry } from './source.js'
 /** One document in a configuration file. It may apply only to certain profiles. */
 export interface FileDocument {
   readonly entries: readonly RawEntry[]
-  /** From `spring.config.activate.on-profile`: the document applies if any listed profile is active, or any `!profile` is inactive. */
+  /** The profiles in `spring.config.activate.on-profile`. At least one must match; `!name` matches if that profile is inactive. */
   readonly profiles: readonly string[] | undefined
 }
 

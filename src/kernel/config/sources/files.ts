@@ -63,7 +63,7 @@ function labelOf(file: string, cwd: string): string {
   return path.startsWith('..') ? file : path
 }
 
-/** Reads a file, or returns undefined if it does not exist. Follows symbolic links, which mounted configuration relies on. */
+/** Reads a file, or returns undefined if it does not exist. Follows symbolic links, because files in mounted volumes are often links. */
 function readText(file: string, label: string): string | undefined {
   try {
     const stat = statSync(file, { throwIfNoEntry: false })

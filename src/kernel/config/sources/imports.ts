@@ -20,8 +20,8 @@ export interface FileSearch {
 const IMPORT = 'spring.config.import'
 
 /**
- * Reads the active documents in order of increasing precedence, each followed by its imports. Each location is imported only once, which
- * breaks cycles. If `profiles` is undefined (not yet known), reads only documents without a profile condition.
+ * Reads the active documents in order of increasing precedence, each followed by its imports. Each location is imported only once, so
+ * import cycles are harmless. If `profiles` is undefined (not yet known), documents that have a profile condition are skipped.
  */
 export function readDocuments(search: FileSearch, profiles: readonly string[] | undefined): FileSource[] {
   const { baseName, nonFileSources, index, env, cwd } = search

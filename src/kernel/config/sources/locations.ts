@@ -12,7 +12,7 @@ export interface ConfigurationLocation {
 
 /** Matches `optional:file:secrets[.yaml]`. A scheme has at least two letters, to distinguish it from a Windows drive letter. */
 const LOCATION = /^(?:optional:)?(?:([a-z][a-z0-9-]+):(?:\/\/)?)?(.*?)(?:\[(\.\w+)\])?$/s
-/** Classpath locations inside Axon Server's JAR, which contain only its defaults. */
+/** Matches the classpath locations inside Axon Server's JAR. These contain only Axon Server's default settings. */
 const PACKAGED_DEFAULTS = /^\/?(config\/)?((axonserver|application)\.(properties|ya?ml))?$/
 
 export interface LocationOptions {
@@ -35,11 +35,11 @@ export function findLocations({ cwd, file, location, additional }: LocationOptio
 }
 
 /**
- * Resolves locations in Spring's notation. Throws if a location is missing and not `optional:`, or if it is unreadable or unsupported,
- * because it may contain security settings.
+ * Resolves locations written in Spring's notation. Any location may contain security settings, so this throws if one is unreadable or
+ * unsupported. It also throws if a location is missing, unless the location is marked `optional:`.
  *
  * @param origin The property that lists the locations, for error messages.
- * @param base The directory against which paths without `file:` are resolved.
+ * @param base The base directory for paths that have no `file:` prefix.
  */
 export function resolveLocations(
   values: readonly string[],
@@ -101,8 +101,8 @@ function statOf(path: string, written: string): Stats | undefined {
 }
 
 /**
- * Lists subdirectories in alphabetical order. Skips hidden directories, which Kubernetes creates next to mounted files, and lost+found,
- * which only root can read.
+ * Lists subdirectories in alphabetical order. Hidden directories are skipped because Kubernetes creates them next to mounted files.
+ * `lost+found` is skipped because only root can read it.
  */
 function subdirectories(parent: string): ConfigurationLocation[] {
   if (!isDirectory(parent)) return []

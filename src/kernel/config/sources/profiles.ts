@@ -26,7 +26,7 @@ export function activeProfiles(
     )
     for (const member of toList(group?.value ?? [])) activate(member)
   }
-  // Unlike other properties, includes accumulate across sources.
+  // Unlike other properties, `spring.profiles.include` accumulates across sources.
   const included = sources.flatMap(({ matched }) => matched.filter(({ match }) => match.name === INCLUDE))
   const named = [
     ...included.flatMap(entry => resolveList(sources, INCLUDE, index, env, entry)),
