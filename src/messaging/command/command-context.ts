@@ -80,9 +80,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     if (!pending.isAbandoned) caller(response)
   }
 
-  /**
-   * Reroutes a `Command` that `node` has sent back. A node does this when the selected handler goes away before it receives the command.
-   */
+  /** Reroutes a `Command` that `node` has sent back. This happens when the selected handler goes away before receiving the command. */
   returned(node: string, command: Buffer): void {
     const pending = this.pending.get(scanCommand(command).messageIdentifier)
     if (pending === undefined || pending.handler?.node !== node) return

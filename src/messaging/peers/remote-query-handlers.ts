@@ -85,9 +85,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.context.subscriptions.handlerClosed(handler, reason)
   }
 
-  /**
-   * Removes closed handlers once they have no queries in flight. While a query is in flight, link records may still refer to its handler.
-   */
+  /** Removes closed handlers that have no queries in flight. While a query is in flight, link records may still refer to its handler. */
   #pruneClosed(): void {
     for (const [number, { isClosed, tasks }] of this.handlers) {
       if (isClosed && tasks.size === 0) this.handlers.delete(number)

@@ -7,9 +7,7 @@ export interface SubscriptionCounts {
 }
 
 const KEYS_MAX = 10_000
-/**
- * Maximum length of a counter's key. It bounds memory, because callers choose the names and a counter outlives its subscription queries.
- */
+/** Maximum key length. It bounds memory, because callers choose the names and a counter outlives its subscription queries. */
 const KEY_CHARACTERS_MAX = 2048
 
 /**
