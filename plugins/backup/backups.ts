@@ -44,7 +44,7 @@ export class Backups {
     return { running: this.#running?.progress, last: this.#last, failed: this.#failed }
   }
 
-  /** Loads the report of the last backup. If the report is missing or unreadable, the node reports that it has no backup. */
+  /** Loads the report of the last backup. A missing or unreadable report is treated as if there had been no backup. */
   async open(): Promise<void> {
     this.#last = await readFile(this.options.fs, this.options.directories.lastBackupFile)
       .then(parseReport)

@@ -55,7 +55,7 @@ export async function* throttled(
   }
 }
 
-/** Writes and fsyncs a file, and returns its SHA-256. An existing file is unlinked first, as it may be hard-linked to another backup. */
+/** Writes and fsyncs a file, and returns its SHA-256. Unlinks any existing file first, since another backup may share it by hard link. */
 export async function writeFile(
   fs: FileSystem,
   path: string,
@@ -104,8 +104,8 @@ export async function removeSymbolicLinks(fs: FileSystem, directory: string): Pr
 }
 
 /**
- * Removes a file or directory tree, if it exists, without following symbolic links. The parent directory must contain no symbolic links in
- * its path, and the caller must fsync that directory afterwards.
+ * Removes a file or directory tree, if it exists, without following symbolic links. The path of the parent directory must contain no
+ * symbolic links. The caller must fsync the parent afterwards.
  */
 export async function removeTree(fs: FileSystem, path: string): Promise<void> {
   if ((await hasSymbolicLink(fs, path)) || !(await fs.isDirectory(path))) return fs.remove(path)

@@ -45,7 +45,7 @@ export function describeGaps(gaps: readonly Gap[]): string[] {
   })
 }
 
-/** Returns the gaps of a manifest or report. Versions up to 0.3.0 did not record gaps, so they are parsed from the warning texts. */
+/** Returns the gaps of a manifest or report. Versions up to 0.3.0 recorded only warnings, so their gaps are parsed from that text. */
 export function gapsOf(backup: {
   readonly gaps?: readonly Gap[]
   readonly warnings: readonly string[]

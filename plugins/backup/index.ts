@@ -37,7 +37,7 @@ export default definePlugin({
           location: settings.string('axoniq.axonserver.controldb-backup-location')!,
           directories,
           timePercent: settings.number('myelin.backup.time-percent'),
-          // The backup may share its disk with the node, and must fail before appends do.
+          // Use twice the limit for appends. If the backup shares a disk with the node, the backup must fail first.
           freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min'),
           eventStore: bound.get(EventStoreToken),
           sequencer: bound.get(Sequencer),

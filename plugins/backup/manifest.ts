@@ -19,7 +19,7 @@ export interface Manifest {
   /** The Myelin version that wrote the backup. */
   readonly version: string
   readonly node: string
-  /** Cluster ID and member ID of the node. A node reuses files from, and prunes, only the backups that it owns. */
+  /** Cluster ID and member ID of the node. A node ignores the backups of other owners when it reuses files or prunes. */
   readonly owner: string
   /** Start of the backup, in milliseconds since the epoch. Everything acknowledged earlier is included, except for `gaps`. */
   readonly takenAtMs: number

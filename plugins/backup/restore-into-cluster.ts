@@ -4,8 +4,8 @@ import { removeSegments } from '../../src/storage/index.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
 /**
- * Restores contexts from a backup as preserved event stores of a node. The node may be running, because it does not read a restored store
- * until a context with that name is created. Returns the new name of each context and whether it is a DCB context.
+ * Restores contexts from a backup as preserved stores on a node. This is safe while the node is running, because the node ignores a
+ * restored store until a context with that name is created. Returns the new name of each context and whether it is a DCB context.
  */
 export async function restoreIntoCluster(
   options: RestoreOptions

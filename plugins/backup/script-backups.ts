@@ -19,7 +19,7 @@ export interface ScriptBackupsOptions {
 
 /** A backup script's request for a list of files. */
 export interface ListRequest {
-  /** Identifies the file list. A script requests each list once per run, so a repeated request marks the start of its next run. */
+  /** Identifies the file list. A script requests each list once per run, so a repeated request means that a new run has started. */
   readonly list: string
   /** Whether the caller accepts a backup that is not current. */
   readonly allowStale: boolean
@@ -32,18 +32,18 @@ interface Session {
   readonly lists: Set<string>
 }
 
-/** How long file list requests share one backup. The Axon Server manual allows a script this much time for all its requests. */
+/** Requests for file lists share a backup for this long. The Axon Server manual gives a script this long to make all its requests. */
 const SAME_BACKUP_MS = 30 * 60_000
 /**
- * The number of backups to retain. Scripts copy the files elsewhere and do not expect backups to pile up, but a script may still be copying
- * the previous backup.
+ * The number of backups to retain. Scripts copy the files elsewhere and do not expect backups to accumulate. The previous backup is
+ * retained because a script may still be copying it.
  */
 const KEEP = 2
 const LISTS_MAX = 100_000
 
 /**
- * Serves backup scripts that were written for Axon Server. A script lists files in several requests, which must all see the same backup. A
- * backup that is not current is still written, but the request fails, because scripts notice only HTTP errors.
+ * Serves backup scripts that were written for Axon Server. A script lists files in several requests, which must all see the same backup. If
+ * the backup is not current, it is still written, but the request fails. An HTTP error is the only signal that scripts notice.
  */
 export class ScriptBackups {
   #newest: Session | undefined

@@ -119,7 +119,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
       query: Type.Object({ allowStale: AllowStale }),
       responses: PATHS,
       async handle({ url, query: { allowStale } }) {
-        // Scripts request the log once per replication group. Put the group in the list ID, so these requests do not look like repeats.
+        // Scripts request the log once per replication group. Include the group in the list ID, or each request would start a new backup.
         const sent = new URLSearchParams(url.split('?')[1])
         const list = listId('log', sent.get('context') ?? sent.get('targetContext'))
         const directory = await backups.directory({ list, allowStale })

@@ -65,7 +65,7 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
   return { manifest, problems }
 }
 
-/** Returns the names in a manifest that could allow path traversal. The checksum is no protection, because an attacker can recompute it. */
+/** Returns any names in a manifest that would allow path traversal. The checksum does not help, as an attacker can recompute it. */
 function unsafeNames({ admin, contexts }: Manifest): string[] {
   const isPlain = (name: string) => /^[^./\\][^/\\]*$/.test(name)
   const read = contexts.flatMap(filesOf).map(({ path }) => path)

@@ -3,7 +3,7 @@ import { type ReplicationGroupOverview, Role } from '../../src/wire/generated/ad
 import { type GrpcMethod, listMethod } from '../../src/wire/grpc/index.js'
 import { type Operation, ServerError } from '../../src/wire/index.js'
 
-/** Defines a gRPC method that changes the cluster. Its response is a stream that completes without messages once the change is accepted. */
+/** Defines a gRPC method that changes the cluster. The response is an empty stream, which completes once the change is accepted. */
 export function clusterChangeMethod(
   path: string,
   operation: Operation,
@@ -16,7 +16,7 @@ export function clusterChangeMethod(
   return listMethod(path, handle, clusterWideOptions(operation))
 }
 
-/** Returns the options for a cluster-wide method, which ignores the connection's context. That context may not even exist yet. */
+/** Returns the options for a cluster-wide method. Such a method ignores the connection's context, which may not even exist yet. */
 export function clusterWideOptions(operation: Operation) {
   return { anyContext: true, operation } as const
 }

@@ -1,10 +1,7 @@
 import type { Administration, FormationStatus } from '../../src/cluster/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
-/**
- * Creates the `cluster` component of /actuator/health, with the peer connections and the health findings. It is UP only if there are no
- * findings.
- */
+/** Creates the `cluster` component of /actuator/health, which lists peer connections and findings. UP requires zero findings. */
 export function clusterHealth(
   administration: Administration,
   wait: Readonly<FormationStatus> = {}

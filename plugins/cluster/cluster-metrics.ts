@@ -2,7 +2,7 @@ import type { Administration, FollowerStatus, QuarantineManager } from '../../sr
 import type { EventStore } from '../../src/eventstore/index.js'
 import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 
-/** Creates the metrics for this node's view of the cluster, and for the replication lag in the contexts that it leads. */
+/** Creates the cluster metrics as seen by this node. They include the replication lag of each context that this node leads. */
 export function clusterMetrics(administration: Administration): MetricsSource {
   return {
     *measurements() {

@@ -77,7 +77,7 @@ class Subscriber {
   }
 }
 
-/** Maps each context name to a JSON string of the fields whose changes trigger an update. The leader is not among these fields. */
+/** Maps each context name to a JSON description. A change in the description triggers an update. The leader is not included. */
 function describeAll(administration: Administration): ReadonlyMap<string, string> {
   const describe = ({ replicationGroup, metaData, roles }: ContextDescription) =>
     JSON.stringify([replicationGroup, metaData, roles])

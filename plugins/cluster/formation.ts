@@ -58,7 +58,7 @@ export async function startFormation(
   if (read !== undefined)
     log.info('forming the cluster from the template; autocluster properties are ignored')
   if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
-  // A node gets its roles from the template in the `_admin` log, so it does not request any contexts.
+  // The node requests no contexts, because its roles come from the template that is stored in the `_admin` log.
   const plan = read
     ? { first: read.first, contexts: [], bootstrap: () => formation.applyTemplate(read.template) }
     : first && {
@@ -92,8 +92,8 @@ function parsePeerAddress(text: string): PeerAddress {
 }
 
 /**
- * Reads the cluster template, and throws if it is invalid. Returns undefined if there is no template, and logs a warning if the
- * configuration suggests that the operator expected a template.
+ * Reads the cluster template, and throws if it is invalid. Returns undefined if there is none. In that case, logs a warning if the
+ * configuration suggests that the operator expected one.
  */
 async function findTemplate(formation: FormationOptions): Promise<ParsedTemplate | undefined> {
   const { settings, fs, own, wait, log } = formation

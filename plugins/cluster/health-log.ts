@@ -7,9 +7,9 @@ import {
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
 
 const POLL_MS = 1000
-/** Shorter problems are not logged. The `broken` delay outlasts a normal election, and the `degraded` delay a normal node restart. */
+/** How long a problem must last to be logged. `broken` is longer than a normal election, and `degraded` longer than a node restart. */
 const LOG_DELAY_MS = { broken: 3000, degraded: 10_000 }
-/** The interval at which a broken context is logged again. */
+/** The interval between repeated log messages about a broken context. */
 const REPEAT_MS = 60_000
 
 /** Logs health findings, leader changes and recoveries, each with the names of the affected contexts. */
@@ -72,7 +72,7 @@ export class HealthLog {
     this.log.info({ contexts, afterSeconds: seconds }, 'appends are possible again')
   }
 
-  /** Logs one line for all contexts with the same leader change, because a node may lead a thousand contexts. */
+  /** Logs leader changes. Contexts with the same change share one line, because a node may lead a thousand contexts. */
   #logLeaderChanges(contexts: readonly ContextDescription[]): void {
     const changes = new Map<string, string[]>()
     for (const { context, leader } of contexts) {

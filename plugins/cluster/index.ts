@@ -57,7 +57,7 @@ import { configurationFindings, warnOnEvenPrimaries, warnOnOpenFileLimit } from 
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
 
-/** Runs this node as a member of a cluster: its contexts, its peers, and the administration API for changing them. */
+/** Runs this node as a cluster member. Manages its contexts and peer connections, and serves the administration API. */
 export default definePlugin({
   name: 'cluster',
   version: '1.0.0',
@@ -214,8 +214,8 @@ function readRecoveryFile(settings: Settings): RecoveryFile | undefined {
 }
 
 /**
- * Returns a function that describes this node to peers and clients. Dynamically assigned ports and the disk identity are known only after
- * startup.
+ * Returns a function that describes this node to peers and clients. The description is computed lazily, because dynamically assigned ports
+ * and the disk identity are known only after startup.
  */
 function nodeDescription(services: Services, settings: Settings): () => NodeDescription {
   const tags = Object.fromEntries(settings.map('axoniq.axonserver.tags'))

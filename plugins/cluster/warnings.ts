@@ -5,8 +5,8 @@ import { contextBudget, fileDescriptorLimit } from '../../src/wire/index.js'
 import { abbreviateNames } from './health-log.js'
 
 /**
- * Logs a warning when a replication group changes to an even number of primaries, because 2n primaries tolerate no more failures than 2n -
- * 1. Only the leader of `_admin` logs the warning. Groups that already had an even number at startup are not reported.
+ * Logs a warning when a replication group changes to an even number of primaries. For example, four primaries tolerate no more failures
+ * than three. Only the leader of `_admin` logs the warning. Groups that already had an even number at startup are not reported.
  */
 export function warnOnEvenPrimaries(administration: Administration, log: Logger): void {
   let reported = new Set(evenGroups(administration).map(({ name }) => name))
@@ -34,7 +34,7 @@ function evenGroups(administration: Administration): { readonly name: string; re
     .filter(({ primaries }) => primaries > 0 && primaries % 2 === 0)
 }
 
-/** Logs a single warning once this node stores more contexts than its open-file limit safely allows. */
+/** Logs a warning, at most once, if this node stores too many contexts for its open-file limit. */
 export function warnOnOpenFileLimit(
   administration: Pick<Administration, 'onChange'>,
   countContexts: () => number,
@@ -53,7 +53,7 @@ export function warnOnOpenFileLimit(
   check()
 }
 
-/** Returns a health finding for each insecure setting of this node, as shown by `myelin status`, the health endpoint and the dashboard. */
+/** Returns a health finding for each insecure setting. `myelin status`, the health endpoint and the dashboard show these findings. */
 export function configurationFindings(settings: Settings, startedMs: number): Finding[] {
   return findExposures(settings).map(exposure => ({
     ...exposure,

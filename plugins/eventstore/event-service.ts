@@ -22,7 +22,7 @@ import { checkDeliverableSize, type EventServiceOptions } from './service-option
 import { TransactionCall } from './transaction-call.js'
 
 const SNAPSHOTS_PER_READ = 16
-/** After a snapshot larger than this, the next read fetches only one snapshot. */
+/** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 

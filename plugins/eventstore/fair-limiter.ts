@@ -7,7 +7,7 @@ export interface LimitedTask {
 
 interface Queue {
   running: number
-  /** The waiting tasks by caller, in the order in which the callers will be served. No set is empty. */
+  /** The waiting tasks, grouped by caller. Callers are served in map order. No set is empty. */
   readonly waiting: Map<string, Set<LimitedTask>>
 }
 
@@ -22,8 +22,8 @@ export class FairLimiter {
   constructor(private readonly runningMax: number) {}
 
   /**
-   * Returns true if the task gets a slot immediately. Otherwise, the task is queued until `onGranted`. Either way, call `release`
-   * afterwards.
+   * Returns true if the task gets a slot immediately. Otherwise the task is queued, and `onGranted` is called when it gets one. In both
+   * cases, call `release` afterwards.
    */
   acquire(key: string, task: LimitedTask): boolean {
     const queue = this.#queues.get(key)

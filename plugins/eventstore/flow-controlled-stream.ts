@@ -9,9 +9,9 @@ export interface FlowControlOptions {
   readonly clock: Clock
   readonly stallTimeoutMs: number
   readonly readLimits: ReadLimits
-  /** Returns the memory that a request holds until its response completes, in bytes. Omit it if that is negligible. */
+  /** Returns how many bytes of memory a request holds until its response completes. May be omitted if the amount is negligible. */
   readonly heldBytes?: (request: Buffer) => number
-  /** Whether the client may pause indefinitely. If so, large events take no slot, because a paused client would block other calls. */
+  /** Whether the client may pause indefinitely. If so, large events are sent without a slot, which a paused client would never release. */
   readonly isEndless?: boolean
 }
 
@@ -98,7 +98,7 @@ export class FlowControlledStream implements StreamListener {
       if (batch.done || this.#cancelled) return 'over'
       if ('until' in batch.value) idle = batch.value.until
       else if (batch.value.length === 0 && !this.options.isEndless) return 'largeFollows'
-      // Write the whole batch despite backpressure. The transport's memory limit covers its own buffer, but not messages held here.
+      // Write the whole batch despite backpressure. Messages held back here would not count towards the transport's memory limit.
       else
         for (const message of batch.value)
           this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure

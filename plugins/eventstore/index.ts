@@ -129,7 +129,7 @@ function limitsOf(settings: Settings): AppendLimits {
   }
 }
 
-/** Returns the state store and journal paths. They could collide with a context directory if they are inside the event storage. */
+/** Returns the paths of the state store and the journal. A context directory must not collide with either of them. */
 function otherStorage(settings: Settings, journal: string): string[] {
   const state = join(settings.string(`${PREFIX}.controldb-path`)!, 'state')
   const inJournal = ['identity', 'lock', 'reserve'].map(name => join(journal, name))

@@ -7,7 +7,7 @@ import type { ReadLimits } from './read-limits.js'
 
 /** Memory overhead of an excluded payload type, beyond its characters. */
 const ENTRY_BYTES = 64
-/** Longer processor and component names are dropped, to bound the memory per stream. */
+/** Maximum length of a processor or component name. Longer names are dropped, to bound the memory per stream. */
 const NAME_LENGTH_MAX = 256
 
 /** Serves EventStore.ListEvents. The first request opens the tracker, and any request may add permits or exclude payload types. */
@@ -43,7 +43,7 @@ export class ListEventsCall implements StreamListener {
     const tracker = this.#tracker
     for (const { type, revision } of request.blacklist) {
       const bytes = ENTRY_BYTES + type.length + revision.length
-      // If the quota is exhausted, events of this type are still sent, and the client ignores them.
+      // If the quota is exhausted, the type is not excluded. The client then receives those events and ignores them.
       if (!this.limits.blacklists.tryAcquire(this.call.peer, bytes)) break
       if (tracker.blacklist(type, revision)) this.#blacklistBytes += bytes
       else this.limits.blacklists.release(this.call.peer, bytes)

@@ -4,7 +4,7 @@ import { FlowControlledStream, type FlowControlOptions } from './flow-controlled
 
 type Handler<Result> = (request: Buffer, call: ServerCall) => Result
 
-/** Defines a unary method that the context's leader serves. */
+/** Defines a unary method that is served by the context's leader. */
 export function leaderMethod(
   path: string,
   operation: Operation,
@@ -22,7 +22,7 @@ export function replicaMethod(
   return unaryMethod(path, handler, { place: 'store', operation })
 }
 
-/** Like `leaderMethod`, for the calls whose response the protocol specifies as an empty stream. */
+/** Like `leaderMethod`, but the response is an empty stream, as the protocol requires for some calls. */
 export function emptyResponseMethod(
   path: string,
   operation: Operation,

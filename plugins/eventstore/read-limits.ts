@@ -8,7 +8,7 @@ const STREAMED_EVENTS_PER_CONNECTION = 16
 const BLACKLIST_BYTES_MAX = 64 * 1024 * 1024
 const REQUEST_BYTES_MAX = 128 * 1024 * 1024
 
-/** Bounds the memory that event readers use before their responses reach the transport, which has its own limits. */
+/** Bounds the memory that event reads use until their responses reach the transport. The transport has its own limits. */
 export class ReadLimits implements MetricsSource {
   /** Limits concurrent batch reads, per context. */
   readonly reads = new FairLimiter(READS_PER_CONTEXT)
@@ -18,7 +18,7 @@ export class ReadLimits implements MetricsSource {
   readonly requests = new MemoryQuota(REQUEST_BYTES_MAX)
   /** Like `largeEvents`, but for event streams. It is separate so that a stalled stream does not block aggregate reads. */
   readonly streamedEvents = new FairLimiter(STREAMED_EVENTS_PER_CONNECTION)
-  /** Limits the memory used by the payload types that event streams exclude. */
+  /** Limits the memory used by the lists of excluded payload types. */
   readonly blacklists = new MemoryQuota(BLACKLIST_BYTES_MAX);
 
   *measurements(): Iterable<Measurement> {

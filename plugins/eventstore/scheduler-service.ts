@@ -17,7 +17,7 @@ const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 const ScheduleField = { instant: 8, event: 18 } as const
 const RescheduleField = { token: 10, instant: 16, event: 26 } as const
 
-/** A decoded schedule or reschedule request. `event` keeps its original bytes, so that fields unknown to this version reach readers. */
+/** A decoded schedule or reschedule request. `event` is left encoded, which preserves any fields that this version does not know. */
 interface ScheduleRequest {
   readonly dueMs: number
   readonly event: Buffer | undefined

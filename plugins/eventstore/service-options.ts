@@ -21,8 +21,8 @@ export interface EventServiceOptions {
 const ADDED_BYTES_MAX = 32
 
 /**
- * Throws AXONIQ-2001 if an event would not fit in a message once the delivery fields are added. If the event were stored, every stream
- * would fail at it forever. Assumes that readers use the same message size limit as this server.
+ * Throws AXONIQ-2001 if an event would not fit in a message once the delivery fields are added. Such an event would permanently block every
+ * stream that reached it. Assumes that readers use the same message size limit as this server.
  */
 export function checkDeliverableSize(event: Buffer, messageBytesMax: number): void {
   const bytesMax = messageBytesMax - ADDED_BYTES_MAX

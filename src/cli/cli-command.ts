@@ -1,7 +1,10 @@
 import type { AdminClient } from './commands/admin/admin-client.js'
 import type { OptionDefinition, ParsedArguments } from './options.js'
 
-/** A `myelin` subcommand. A plugin adds one by default-exporting it from a file listed under `myelin.commands` in its `package.json`. */
+/**
+ * A `myelin` subcommand. To add one, a plugin lists a file under `myelin.commands` in its `package.json`, and default-exports the command
+ * from that file.
+ */
 export interface CliCommand {
   /** A one-line summary for the list of commands. */
   readonly summary: string
@@ -15,8 +18,8 @@ export interface CliCommand {
   /** The exit code for any failure. Defaults to the HTTP status, or 1 if there was no response. */
   readonly failureCode?: number
   /**
-   * Runs the command. Resolves with the text for standard output if any, a stream of text chunks, or the text and an exit code. `server`
-   * sends HTTP requests, and `warn` writes a line to standard error.
+   * Runs the command and resolves with its standard output. The result may be nothing, a string, a stream of chunks, or a string with an
+   * exit code. `server` sends HTTP requests, and `warn` writes a line to standard error.
    */
   run(
     args: ParsedArguments,

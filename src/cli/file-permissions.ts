@@ -12,7 +12,7 @@ export function restrictFilePermissions(): void {
   process.umask(process.umask(OTHERS) | OTHERS)
 }
 
-/** Warns if an earlier version or a restore left the data world-accessible. Never changes permissions, as other programs may need them. */
+/** Warns if an earlier version or a restore left the data world-accessible. It only warns, because other programs may need the access. */
 export function warnIfDataIsWorldReadable(directory: string, log: Logger): void {
   const isOpen = (path: string) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & OTHERS) !== 0
   if (process.platform === 'win32' || !isOpen(directory) || !isOpen(join(directory, 'state'))) return

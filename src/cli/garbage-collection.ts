@@ -2,11 +2,11 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /** Lets the heap grow to four times its size between collections, the maximum that V8 allows. */
 const GROWTH_PERCENT_MAX = 300
-/** A large heap, as on a node with many contexts, may only double. Between the two percentages, the heap grows by `GROWTH_BYTES`. */
+/** A large heap, as on a node with many contexts, may only double. A medium-sized heap may grow by `GROWTH_BYTES`. */
 const GROWTH_PERCENT_MIN = 100
 const GROWTH_BYTES = 120 * 1024 * 1024
 
-/** Retunes the growth rate after each full collection. A collection is detected when it frees a dummy object registered here. */
+/** Retunes the growth rate after each full collection. Collections are detected through the finalization of a dummy object. */
 const afterCollection = new FinalizationRegistry<undefined>(tuneGarbageCollection)
 
 /**

@@ -46,7 +46,7 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
   }
 }
 
-/** Strips the options from an unknown command. Otherwise, given `-h`, the parser would print help instead of rejecting the command. */
+/** Strips the options from an unknown command. Otherwise `-h` would make the parser print help instead of rejecting the command. */
 function argumentsFor(program: Command, argv: readonly string[]): readonly string[] {
   const [name = 'help'] = argv
   const isKnown =

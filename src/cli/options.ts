@@ -1,4 +1,3 @@
-/** The definition of a command-line option. */
 export interface OptionDefinition {
   /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. */
   readonly flags: string

@@ -22,7 +22,7 @@ export class PidFile {
     return pidFile
   }
 
-  /** Removes the file, unless another server has overwritten it. If the previous owner is still running, restores its PID instead. */
+  /** Removes the file, unless another server has overwritten it. If the file's previous owner is still running, restores that PID. */
   remove(): void {
     try {
       if (!existsSync(this.file) || readFileSync(this.file, 'utf8').trim() !== this.content) return

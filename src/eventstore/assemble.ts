@@ -13,7 +13,6 @@ import { streamFeature as streams } from './features/streams/stream-feature.js'
 import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './features/streams/stream-options.js'
 import { transformationFeature as transformations } from './features/transformations/transformation-feature.js'
 
-/** Options of the built-in features. */
 export interface FeatureOptions extends SnapshotOptions {
   readonly tags: DcbOptions
   readonly streams?: StreamOptions
@@ -22,9 +21,7 @@ export interface FeatureOptions extends SnapshotOptions {
 /** Options of the core and of all built-in features. */
 export interface EventStoreOptions extends CoreOptions, FeatureOptions {}
 
-/**
- * Returns the built-in features in the order in which they are opened, each wired to its dependencies. No other list of features exists.
- */
+/** Returns the built-in features, wired to their dependencies, in the order in which they are opened. This is the only such list. */
 export function builtInFeatures(options: FeatureOptions): WiredFeature[] {
   return [
     wireFeature(aggregates, { snapshots, dcb, retention }),

@@ -1,7 +1,6 @@
 import { type Gap, gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 
-/** Joins lines of output, terminating each with a newline. */
 export function joinLines(texts: readonly string[]): string {
   return texts.map(text => `${text}\n`).join('')
 }
@@ -22,7 +21,7 @@ export function describeContext(
   return `  ${newName}: ${lastToken < 0 ? 'no events' : `events up to token ${lastToken}`}${isStale ? ' (may be stale)' : ''}`
 }
 
-/** Returns the warnings of a backup, plus a notice if the backup is not current or does not record whether it is current. */
+/** Returns the warnings of a backup. Adds one if the backup is not current, or if its manifest does not say. */
 export function stalenessWarnings(manifest: Manifest): string[] {
   if (gapsOf(manifest).length > 0)
     return [

@@ -51,13 +51,13 @@ export interface BackupWriterOptions {
   /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
   readonly storedOnly: boolean
   readonly pause: ThrottleHook
-  /** The backup fails rather than leave less free space than this. */
+  /** Minimum free disk space. The backup fails if it would leave less. */
   readonly freeBytesMin: number
   /** Counters that the writer updates as it goes. */
   readonly progress: { writtenBytes: number; reusedBytes: number }
 }
 
-/** The node cannot supply a segment. The backup then skips that context. Any other error, such as a failed write, aborts the backup. */
+/** Thrown if the node cannot supply a segment, in which case the context is skipped. Any other error aborts the backup. */
 class SourceError extends Error {}
 
 /** Writes the pinned state of a node to a backup directory. */
@@ -72,7 +72,7 @@ export class BackupWriter {
     const { fs, directory, state } = this.options
     await this.#prepare()
     await this.#findEarlier()
-    // Write the state store keys first. Until the pinned keys have been read, the state store cannot reclaim the space of old data.
+    // Write the state store keys first, because the store cannot reclaim space while they are pinned.
     const keys = await this.#writeKeys()
     const contexts: SavedContext[] = []
     const gaps = new Map(state.gaps.map(gap => [gap.context, gap]))
@@ -214,7 +214,7 @@ export class BackupWriter {
     })
   }
 
-  /** Copies a segment and verifies every event in the copy, so that corruption on the node never yields a backup that looks intact. */
+  /** Copies a segment and verifies every event in the copy. Otherwise a corrupt source would produce a backup that appears intact. */
   async #copyOnce(source: PinnedSegment, path: string): Promise<string> {
     const { summary } = source
     const chunks = throttled(this.#read(source), this.options.pause)
@@ -236,7 +236,7 @@ export class BackupWriter {
 
   async #findCorruption(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, clock, directory, pause } = this.options
-    // The scan reads ahead. Yield first so that it verifies the previous chunk before the pause, and the throttle measures that work.
+    // The scan reads ahead. Yield before pausing, so that the previous chunk is verified first and the throttle counts that work.
     const beforeRead = () => yieldToEventLoop(clock).then(pause)
     try {
       await verifySegment(fs, join(directory, path), { ...summary, beforeRead })
@@ -260,7 +260,7 @@ export class BackupWriter {
     return sha256
   }
 
-  /** Removes everything in the subdirectory except `paths`, and fsyncs it. Other files are leftovers of an interrupted run. */
+  /** Removes leftovers of an interrupted run by deleting everything in the subdirectory except `paths`. Then fsyncs the subdirectory. */
   async #keepOnly(subdirectory: string, paths: readonly string[]): Promise<void> {
     const { fs, directory } = this.options
     const absolute = join(directory, subdirectory)

@@ -17,8 +17,8 @@ export interface EarlierBackups {
 }
 
 /**
- * Lists the backups of `owner` that are siblings of `directory`. `directory` must contain no symbolic links. Siblings that are symbolic
- * links or cannot be read as backups are skipped.
+ * Lists the backups that belong to `owner` and have the same parent as `directory`. The path `directory` must contain no symbolic links.
+ * Skips entries that are symbolic links or cannot be read as backups.
  */
 export async function listEarlierBackups(
   fs: FileSystem,

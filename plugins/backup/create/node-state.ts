@@ -36,8 +36,8 @@ const CHECKPOINTS_MAX = 2
 
 /**
  * Takes a checkpoint and pins it for reading. Throws AXONIQ-7000 if the node is not in a cluster. A group is current only if the checkpoint
- * covers a read index that a quorum confirmed after this call began (Raft dissertation §6.4). A group that is not current is recorded as a
- * gap. It is still saved if possible, because a backup matters most when the cluster is degraded.
+ * covers a read index that was obtained during this call (Raft dissertation §6.4). Any other group is recorded as a gap, but is still saved
+ * if possible, because a backup matters most when the cluster is degraded.
  */
 export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<NodeState> {
   const { eventStore, clock } = options
@@ -68,8 +68,8 @@ async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexe
 }
 
 /**
- * Writes checkpoints until they cover all read indexes, at most `CHECKPOINTS_MAX` times. A group without a read index is never considered
- * covered. That forces a new checkpoint, which saves everything that the group has applied.
+ * Writes up to `CHECKPOINTS_MAX` checkpoints, until one covers all read indexes. A group whose read barrier failed never counts as covered.
+ * It therefore forces a new checkpoint, which saves everything that the group has applied.
  */
 async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexes): Promise<void> {
   const isReached = ([group, index = Number.POSITIVE_INFINITY]: [number, number | undefined]) =>
@@ -77,7 +77,7 @@ async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexe
   for (let i = 0; i < CHECKPOINTS_MAX && ![...indexes].every(isReached); i++) await checkpointer.run()
 }
 
-/** Pins the newest checkpoint. `mayImprove` is true if a retry may close a gap caused by an opening context or a late checkpoint. */
+/** Pins the newest checkpoint. `mayImprove` is true if a retry may help: a context was still opening, or the checkpoint was too old. */
 function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
   const saved = admin && new BackedUpMetadata(admin)

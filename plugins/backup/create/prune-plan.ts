@@ -32,9 +32,9 @@ export interface PrunePlan {
 }
 
 /**
- * Decides which backups beyond `keep` can be removed. A backup is removable only if the remaining backups hold all its content intact.
- * `backups` is ordered newest first, starting with the new backup. Candidates are evaluated oldest first, so the newest of several
- * equivalent backups is retained.
+ * Decides which backups beyond `keep` can be removed. A backup is removable only if all its content is intact in the remaining backups.
+ * `backups` is ordered newest first, starting with the new backup. Candidates are evaluated oldest first, so among equivalent backups, the
+ * newest is retained.
  */
 export async function planPruning(
   backups: readonly Backup[],
@@ -64,7 +64,7 @@ export async function planPruning(
   return { remove, retained }
 }
 
-/** Describes the data that only `replica` holds. Returns undefined if other backups have all its events and a state at least as new. */
+/** Describes the data that only `replica` holds. Returns undefined if other backups have all its events and an equal or newer state. */
 async function uniqueContent(
   replica: SavedReplica,
   witnesses: readonly SavedReplica[],
@@ -115,7 +115,7 @@ function replicaOf({ directory, manifest }: Backup, group: number): SavedReplica
   return context && { directory, context }
 }
 
-/** Returns a group's token ranges that exist in the `removed` backups but are intact in no `remaining` backup, in ascending order. */
+/** Returns the token ranges that a group loses by pruning: those in `removed` with no intact copy in `remaining`. Sorted ascending. */
 export async function lostTokens(
   group: number,
   removed: readonly Backup[],

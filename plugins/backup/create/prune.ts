@@ -52,7 +52,7 @@ export async function prune(
   return { removed, kept: retained, warnings }
 }
 
-/** Returns the reasons to retain an interrupted backup. It is not restorable, but may hold the last copy of a context's event files. */
+/** Returns the reasons to retain an interrupted backup. Such a backup cannot be restored, but may hold the last copy of event files. */
 async function evaluateInterrupted(
   fs: FileSystem,
   directory: string,
@@ -163,7 +163,7 @@ class FileReplicaChecks implements ReplicaChecks {
     return hash.digest('hex')
   }
 
-  /** Returns whether `longer` starts with the bytes of `shorter`. Segments are append-only, so this holds for copies of one segment. */
+  /** Returns whether `shorter` is a prefix of `longer`. This is true for any two copies of a segment, because segments are append-only. */
   async #isPrefix(shorter: SegmentFile, longer: SegmentFile, directory: string): Promise<boolean> {
     if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
     const chunks = throttled(readChunks(this.fs, join(directory, longer.path), shorter.bytes), this.pause)

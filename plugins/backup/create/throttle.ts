@@ -13,7 +13,7 @@ const SLICE_MS = 10
 /** The shortest pause that is long enough to measure whether the node has other work. */
 const PAUSE_MS_MIN = 3
 const PAUSE_MS_MAX = 2000
-/** Event loop utilization at which a node counts as fully busy. It is well below 1 because requests also wait for disk and network. */
+/** The node counts as fully busy at this event loop utilization. The value is well below 1 because requests also wait for I/O. */
 const BUSY_UTILIZATION = 0.4
 
 /** Returns a hook that limits a backup to `timePercent` of the time on a busy node, and barely slows the backup on an idle node. */

@@ -35,8 +35,8 @@ const TOKEN = {
 }
 
 /**
- * Returns the routes that manage applications and users. They belong to this plugin because accounts are cluster metadata, which must
- * remain manageable when the `access-control` plugin is left out or replaced.
+ * Returns the routes that manage applications and users. They belong to this plugin because accounts are cluster metadata. Operators must
+ * be able to manage accounts even if the `access-control` plugin is left out or replaced.
  */
 export function accountRoutes(access: AccessAdministration): HttpRoute[] {
   return [

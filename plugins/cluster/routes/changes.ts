@@ -15,7 +15,7 @@ export const RemovalQuery = Type.Object({
 export const SUCCEEDED = { 200: { description: 'The change succeeded', schema: ChangeResult } }
 export const ACCEPTED = { 202: { description: 'The change was accepted', schema: ChangeResult } }
 
-/** The error codes with which a change to the members of a replication group can fail. */
+/** The error codes of a failed membership change. */
 export const MEMBER_ERRORS = [
   'AXONIQ-1301',
   'AXONIQ-2307',

@@ -8,7 +8,7 @@ export async function clusterTemplate(
   administration: Administration,
   { applications, users } = EMPTY_ACCESS_STATE
 ): Promise<string> {
-  // A node outside `_admin` lists only its own contexts, so the template would lack the type and properties of all other contexts.
+  // A node outside `_admin` knows only its own contexts. Its template would lack the type and properties of the others.
   if (administration.isInitialised && !administration.isAdminNode)
     throw new ServerError(
       'AXONIQ-1100',

@@ -221,7 +221,7 @@ export function contextRoutes(
   ]
 }
 
-/** Lists the ignored properties. Axon Server honors properties such as `event.segment-size`, so operators expect them to take effect. */
+/** Returns a note that lists the ignored properties. Axon Server honors some of them, so operators expect an effect. */
 function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}): string {
   const keys = ignoredProperties(properties)
   return keys.length === 0

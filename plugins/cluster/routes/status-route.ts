@@ -45,7 +45,7 @@ export function statusRoute(sources: StatusSources, contextNames: () => readonly
   })
 }
 
-/** Serves this node's status to the status route of other nodes. */
+/** Provides this node's status to peers that are answering a request to the status route. */
 export function statusService(sources: StatusSources): NodeService {
   return {
     methods: [rpcHandler(STATUS_RPC, ({ context }) => [nodeStatus(sources, context)])]

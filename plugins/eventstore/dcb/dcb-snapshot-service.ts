@@ -58,7 +58,7 @@ async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
   })
 }
 
-/** Protobuf tags in dcb.proto. All snapshot requests use the same fields for the key and for up to two numbers. */
+/** Protobuf tags in dcb.proto. The key and the (at most two) numeric fields have the same tags in all snapshot requests. */
 const RequestField = { key: 10, second: 16, third: 24, snapshot: 34 } as const
 const ResponseField = { key: 10, sequence: 16, snapshot: 26 } as const
 

@@ -54,7 +54,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     })
   }
 
-  /** Counts both the copied events and the original messages, which are retained in case the call must be retried on a new leader. */
+  /** Includes both the copied events and the original messages. The messages are retained for a possible retry on a new leader. */
   get heldBytes(): number {
     const { condition } = this.#request
     const messageBytes = Math.max(this.#messageBytes, this.#messages * EVENT_BYTES_MIN)

@@ -108,8 +108,8 @@ function* encodeStatuses(statuses: readonly Status[]): Iterable<Buffer> {
 const CONTROL_BYTES_MAX = 8
 
 /**
- * Tracks a client's open segments, so that it can be sent `closed` signals if the leader is lost. If the call merely failed, Axon Framework
- * would keep processing its buffered events concurrently with the segment's next owner.
+ * Tracks a client's open segments, so that the client can be sent a `closed` signal for each if the leader is lost. Failing the call is not
+ * enough: Axon Framework would keep processing its buffered events concurrently with the segment's next owner.
  */
 export class OpenSegments implements FinalResponses {
   readonly #segments = new Set<number>()

@@ -7,7 +7,7 @@ import { TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../../src/wire/index.js'
 
-/** Queue limits at which the call is paused, so that flow control applies backpressure to the client. */
+/** The call is paused when the queue reaches one of these limits. Flow control then applies backpressure to the client. */
 const WAITING_MAX = 32
 const WAITING_BYTES_MAX = 1024 * 1024
 

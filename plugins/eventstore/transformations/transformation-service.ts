@@ -40,7 +40,7 @@ export function transformationService(eventStore: EventStore, options: Transform
   const preparing = { place: 'leader', operation: 'PREPARE_TRANSFORMATION' } as const
   const streams = new Set<ChangeStream>()
   return {
-    // Fail the remaining streams at shutdown, because the Java connector leaves its streams open after it has finished with them.
+    // Fail the remaining streams at shutdown, because the Java connector never closes them, even when it is done.
     drain() {
       for (const stream of streams)
         stream.fail(
@@ -95,7 +95,7 @@ export function transformationService(eventStore: EventStore, options: Transform
   }
 }
 
-/** Decodes a `TransformRequest`. A replacement keeps its original bytes and goes through the same interceptors as an appended event. */
+/** Decodes a `TransformRequest`. A replacement event is left encoded, and passes through the same interceptors as an appended event. */
 function readRequest(message: Buffer, call: ServerCall, options: TransformationOptions): ChangeRequest {
   const { transformationId, sequence, request } = decodeMessage(TransformRequest, message)
   const id = transformationId?.id ?? ''

@@ -3,7 +3,7 @@ import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { bareHost, lookupAddresses } from '../../../kernel/index.js'
 
-/** The system token file. A server with access control writes it, so that commands run in the server's directory can authenticate. */
+/** The system token file. A server writes it if access control is enabled, and commands that run in the server's directory use it. */
 const TOKEN_FILE = 'security/.token'
 
 /**

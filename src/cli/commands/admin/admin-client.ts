@@ -13,7 +13,7 @@ export interface AdminClientOptions {
   readonly token: string | undefined
   /** Whether to print lists as the raw JSON from the server. */
   readonly isJson: boolean
-  /** Timeout for list requests. The server waits at most 2 s for other nodes, so a server that takes longer is unresponsive. */
+  /** Timeout for list requests. A healthy server responds quickly, because it waits at most 2 s for other nodes. */
   readonly listMsMax?: number
   /** Called with a warning for each node whose data is missing from a response. */
   readonly warn?: (text: string) => void
@@ -45,7 +45,7 @@ const MISSING_NODE_WARNINGS = {
   [MISSING_NODE_HEADERS.older]: 'runs an older release, so its data may be incomplete'
 }
 
-/** An HTTP error response. Also thrown for a local failure that must exit with an HTTP status as its exit code. */
+/** An HTTP error response. Some local failures throw it too, in order to use an HTTP status as their exit code. */
 export class HttpStatusError extends Error {
   constructor(
     message: string,
@@ -63,7 +63,6 @@ export class AdminClient {
 
   constructor(private readonly options: AdminClientOptions) {}
 
-  /** The server's base URL. */
   get server(): string {
     return this.options.server
   }

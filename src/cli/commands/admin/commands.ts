@@ -72,7 +72,7 @@ export const ADMIN_COMMANDS = Object.entries(GROUPS).flatMap(([group, commands])
   commands.map(command => ({ group, options: [], example: command.name, ...command }))
 )
 
-/** The options shared by all admin commands. If a command has its own use for a short flag, the shared option keeps only its long form. */
+/** The options shared by all admin commands. If a command defines the same short flag, the shared option has only its long form. */
 export const COMMON_OPTIONS: readonly OptionDefinition[] = [
   {
     flags: '-S, --server <url>',

@@ -6,7 +6,7 @@ import { bySortValues, parseRow, type SearchRow, SearchTable } from './search-ta
 
 /** The server's default row limit (`axoniq.axonserver.query.limit`). */
 const DEFAULT_LIMIT = 200
-/** The row limit for `--follow`. It exceeds the server's row buffer, so that the limit never evicts a row before the row is sent. */
+/** The row limit for `--follow`. It is larger than the server's row buffer, so no row is evicted before it has been sent. */
 const FOLLOW_LIMIT = 20_000
 const REOPEN_DELAY_MS = 500
 const QUOTED = /"(\\"|[^"])*"|'(\\'|[^'])*'/g
@@ -86,7 +86,7 @@ async function* search(
   }
 }
 
-/** Yields rows as they arrive. With `isCollecting`, the rows for stored events are first buffered until `done`, and yielded sorted. */
+/** Yields rows as they arrive. If `isCollecting` is set, rows for stored events are buffered until the `done` event and then sorted. */
 async function* printable(
   changes: AsyncIterable<SearchRow | 'done'>,
   isCollecting: boolean

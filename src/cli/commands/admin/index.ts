@@ -9,13 +9,13 @@ import { tlsOptions } from './tls-options.js'
 
 const FAILED = 1
 
-/** Registers the commands of the built-in plugins and the admin commands. */
+/** Registers the admin commands and the commands of built-in plugins. */
 export const registerAdminCommands: CommandRegistrar = (program, environment, finish) => {
   for (const command of [...environment.commands, ...ADMIN_COMMANDS])
     addCommand(program, command, environment, finish)
 }
 
-/** Rewrites `-prop` and `-h=node-1`. The parser supports only single-letter short options, and would treat `=` as part of the value. */
+/** Rewrites arguments that the parser cannot handle: multi-letter short options (`-prop`), and short options with `=` (`-h=node-1`). */
 export function normalizeAdminArguments(argv: readonly string[]): readonly string[] {
   if (!ADMIN_COMMANDS.some(({ name }) => name === argv[0])) return argv
   return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
@@ -117,7 +117,7 @@ function toOption({ flags, description, variable, isRequired = false }: OptionDe
   return variable === undefined ? option : option.env(variable)
 }
 
-/** Returns the option values by long name. Reports `--no-contexts` as its own flag, whereas the parser makes it `--contexts=false`. */
+/** Returns the option values by long name. `--no-contexts` is returned under that name, although the parser sets `contexts` to false. */
 function byLongName(subcommand: Command): Readonly<Record<string, unknown>> {
   const value = (option: Option) => {
     const parsed: unknown = subcommand.getOptionValue(option.attributeName())

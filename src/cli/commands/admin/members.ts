@@ -57,7 +57,7 @@ export function parseMembers(args: ParsedArguments): MemberJson[] {
   return members
 }
 
-/** Adds `--node` to the context or replication group `name`, in the REST collection at `path`. Resolves with the text to print. */
+/** Adds the node given by `--node` to a context or replication group. `path` is the REST collection. Resolves with the text to print. */
 export async function addMember(path: string, name: string, args: ParsedArguments, client: AdminClient) {
   const query = queryString({ role: args.text('role') })
   return `${await client.change('POST', memberPath(path, name, args) + query)}\n`

@@ -60,7 +60,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
   }
 ]
 
-/** Returns the options for the suggested `register-context`. Only admin nodes accept it, and a non-admin member must be named with -n. */
+/** Returns the options for the suggested `register-context` command. It must go to an admin node, and name any other node with -n. */
 function targetOptions({ node, adminNode }: RestoredEntry, server: string): string {
   if (adminNode === undefined) return `-S ${server}`
   const { protocol, pathname } = new URL(server)

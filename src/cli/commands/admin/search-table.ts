@@ -41,7 +41,7 @@ export function bySortValues(
   return left.length - right.length
 }
 
-/** Formats search results incrementally, either as a table whose columns widen as needed or as one JSON object per line. */
+/** Formats search results incrementally, as a table or as one JSON object per line. Table columns widen as needed. */
 export class SearchTable {
   #widths: number[] = []
 

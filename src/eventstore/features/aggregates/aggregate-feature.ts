@@ -105,7 +105,7 @@ export class AggregateApi {
     }
   }
 
-  /** Yields an aggregate's events in a DCB context from `fromToken` on. Includes their tokens, so that callers can look up the tags. */
+  /** Yields an aggregate's events in a DCB context, starting at `fromToken`. Each event comes with its token, for looking up its tags. */
   async *eventsWithTokens(aggregateId: string, fromToken: number): AsyncGenerator<AggregateEvent[]> {
     await this.store.caughtUp()
     let next = fromToken
@@ -169,7 +169,7 @@ export class AggregateApi {
   }
 }
 
-/** Appends and reads events by aggregate and sequence number. Its checkpoint value is the token at which the classic events end. */
+/** Appends and reads events by aggregate and sequence number. The feature's checkpoint value is `AggregateState.classicEnd`. */
 export const aggregateFeature = defineFeature({
   name: 'aggregates',
   entryKinds: AggregateEntry,

@@ -27,8 +27,8 @@ const PAGE_CACHE_MS = 60_000
 const BYTES_PER_READ = 512 * 1024
 
 /**
- * Yields an aggregate's classic events in sequence order, in batches of at most 512 KiB. A larger event gets a batch of its own, preceded
- * by an empty batch that lets the caller wait for memory. Throws AXONIQ-9000 if retention has deleted a requested event.
+ * Yields an aggregate's classic events in sequence order, in batches of at most 512 KiB. A larger event gets a batch of its own. An empty
+ * batch is yielded before it, so that the caller can wait for memory. Throws AXONIQ-9000 if retention has deleted a requested event.
  */
 export async function* readAggregateEvents(
   state: AggregateSource,
@@ -36,7 +36,7 @@ export async function* readAggregateEvents(
 ): AsyncGenerator<Buffer[]> {
   const { aggregateId, from, to } = request
   const highest = state.index.highestSequence(aggregateId)
-  // Exclude events that are committed after the call starts, however slowly the caller reads.
+  // Ignore events that are committed after the call starts, even if the caller is still reading by then.
   const last = Math.min(to, highest ?? Number.POSITIVE_INFINITY)
   if (last < from) return
   let expected = from
@@ -62,7 +62,7 @@ export async function* readAggregateEvents(
         yield events
         events = await state.segments.eventsAt(run.extent, run.positions, i, i + 1)
       }
-      // Adapt the batch size: when events are large, most of a long position list would go unused.
+      // Adapt the batch size. If the events are large, only a few fit in one read, so a long list of positions would be wasted.
       if (i + events.length < end) count = Math.min(events.length * 2, EVENTS_PER_READ)
       expected += events.length
       i += events.length
@@ -81,8 +81,8 @@ export async function firstRemainingSequence(
   const runs = await index.runs(aggregateId, 0)
   const { firstToken } = segments
   const segment = segments.segmentOf(firstToken).firstToken
-  // The deleted range can end in the middle of a segment, either between two deletion steps or because the leader uses a different segment
-  // size.
+  // The deleted range can end in the middle of a segment. This happens while a deletion is only partly done, or if the leader uses a
+  // different segment size.
   const found: number[] = []
   if (runs.some(({ extent }) => segment <= extent && extent < firstToken))
     await segments.cursor(firstToken).next(1, 0, found)

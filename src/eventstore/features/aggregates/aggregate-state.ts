@@ -9,7 +9,7 @@ import type { CheckProgress, Criteria, DeletedEvents, MatchedEvent } from '../..
 import { readEventCount, readEventFrames } from './append-entry.js'
 import { checkSequences } from './sequence-check.js'
 
-/** What the aggregate state uses from other features in a DCB context, where aggregate events are looked up by tag. */
+/** The aggregate state's dependencies on other features. They are used in DCB contexts, where aggregate events are looked up by tag. */
 export interface AggregateStateDeps {
   readonly dcb: {
     readonly now: CheckProgress
@@ -33,7 +33,7 @@ export interface DeletedAggregates extends DeletedEvents {
   keysWithValue(value: Buffer, from: number): Promise<Buffer[]>
 }
 
-/** The result of a classic append that reached `apply` after its context had been converted to DCB. Nothing was stored. */
+/** Returned by `apply` for a classic append if the context has been converted to DCB in the meantime. Nothing was stored. */
 export const CONTEXT_CONVERTED = 'converted'
 
 /** Applies classic appends. A transaction is stored only if it continues the sequence of each of its aggregates without a gap. */
@@ -79,7 +79,7 @@ export class AggregateState implements FeatureState<number | undefined> {
     }
   }
 
-  /** Loads the highest sequence numbers of these aggregates, so that the next entry can be applied without waiting. */
+  /** Loads the highest sequence number of each of these aggregates, so that `apply` does not have to wait for a read. */
   prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined {
     const { index } = this.context
     for (const id of aggregateIds) {

@@ -19,7 +19,7 @@ import { distinctTypes, TaggedAggregate } from './tagged-aggregate.js'
 
 /** The conditional append that the DCB feature provides. */
 export interface ConditionalAppender {
-  /** Stores the events, or returns the token of an event that violates the condition. The caller has already checked up to `since`. */
+  /** Stores the events, or returns the token of a conflicting event. The caller has already checked the condition up to `since`. */
   append(
     request: { condition: Condition | undefined; events: Buffer[] },
     slicer: TimeSlicer,
@@ -45,9 +45,9 @@ interface CheckFailed {
 }
 
 /**
- * Executes one EventStore.AppendEvent call in a DCB context, using optimistic concurrency control. The append fails if one of its
- * aggregates already has an event at or after the first sequence number being appended. This class checks each aggregate up to the current
- * head. Any event that is added to these aggregates afterwards is a conflict, which a single append condition detects.
+ * Executes one EventStore.AppendEvent call in a DCB context, using optimistic concurrency control. The append fails if an aggregate's first
+ * new sequence number is not higher than all its existing ones. This class first checks each aggregate up to the current head. It then
+ * appends with a single condition, which fails if any of the aggregates has received an event since that check.
  */
 export class PositionedAppend {
   /** The aggregate types that the transaction declares, by aggregate id. */
@@ -75,7 +75,7 @@ export class PositionedAppend {
     const request = { condition, events: events.map(encodePositioned) }
     const outcome = await appends.append(request, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
-    // The conflicting event has been applied by now, so a second check throws an error that names the affected aggregate.
+    // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
     await this.#check()
     throw new ServerError(
       'AXONIQ-2000',
@@ -135,8 +135,8 @@ async function checkSequence(
 }
 
 /**
- * Checks the aggregate type of the first append that declares one. If the events that the client has read are tagged only with other keys,
- * declaring this type would silently drop those events from the aggregate.
+ * Validates the type when an append declares an aggregate's type for the first time. From then on, only tags with the type as their key
+ * identify the aggregate. If the existing events are tagged only with other keys, they would silently disappear from the aggregate.
  */
 async function checkType(
   aggregate: TaggedAggregate,

@@ -17,7 +17,7 @@ interface SequenceReservation {
  * remains authoritative.
  */
 export class SequenceCheck {
-  /** The sequence numbers of transactions that are proposed but not yet applied. They exist only in the memory of the proposing node. */
+  /** Sequence numbers reserved by transactions that are proposed but not yet applied. Reservations are local to the proposing node. */
   readonly #reserved = new Map<string, SequenceReservation>()
 
   constructor(

@@ -11,7 +11,7 @@ import type { AggregateState, DeletedAggregates, EventSearch } from './aggregate
 export interface AggregateEvent {
   readonly token: number
   readonly stored: Buffer
-  /** The event as an event.proto `Event` that belongs to this aggregate. */
+  /** The event, encoded as an event.proto `Event` of this aggregate. */
   readonly event: Buffer
 }
 
@@ -61,7 +61,7 @@ export class TaggedAggregate {
       }))
   }
 
-  /** Yields the undeleted events from this token on. Classic events are looked up by tag too, because the aggregate index has no tokens. */
+  /** Yields the remaining events, starting at `from`. Even classic events are looked up by tag, as the aggregate index has no tokens. */
   async *withTokens(from: number): AsyncGenerator<AggregateEvent[]> {
     for await (const found of this.#search([]).events(from, this.start))
       yield found.map(({ token, event }) => ({ token, stored: event, event }))
@@ -73,13 +73,13 @@ export class TaggedAggregate {
     return (await this.lastToken(await this.types(), this.start)) ?? this.highestClassicSequence()
   }
 
-  /** Returns the token of the last event found by tag at or after `from`, even if that event has been deleted. */
+  /** Returns the token of the aggregate's last tagged event at or after `from`. Deleted events count too. */
   async lastToken(types: readonly Buffer[], from: number): Promise<number | undefined> {
     const at = Math.max(from, this.start)
     return (await this.#search(types).last(at, this.head)) ?? this.#lastDeleted(types, at)
   }
 
-  /** Returns whether a lookup by tag finds an event with `from` ≤ token < `to`, or a deleted event anywhere at or after `from`. */
+  /** Returns whether the aggregate has a tagged event with `from` ≤ token < `to`. A deleted event counts even if it is beyond `to`. */
   async hasTagged(types: readonly Buffer[], from: number, to: number): Promise<boolean> {
     return (
       ((await this.#search(types).first(from, to)) ?? (await this.#lastDeleted(types, from))) !== undefined
@@ -98,8 +98,8 @@ export class TaggedAggregate {
   }
 
   /**
-   * Returns the tag keys that identify this aggregate's events. Read requests carry no aggregate type, so every key matches until an append
-   * through the aggregate API has declared a type.
+   * Returns the tag keys that identify this aggregate's events. These are the types declared by appends through the aggregate API. Read
+   * requests carry no type, so if none has been declared, every key that has the aggregate id as its value is used.
    */
   async types(): Promise<Buffer[]> {
     const declared = await this.declaredTypes()
@@ -113,8 +113,8 @@ export class TaggedAggregate {
   }
 
   /**
-   * Returns the aggregate types declared by three events: the last classic event, the first later event that was appended through the
-   * aggregate API, and the last deleted event.
+   * Returns the declared types of this aggregate. They are read from three events: the last classic event, the first DCB event that was
+   * appended through the aggregate API, and the last deleted event.
    */
   async declaredTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
@@ -136,7 +136,7 @@ export class TaggedAggregate {
     return this.state.deps.dcb.search(this.#criteria(types), this.slicer)
   }
 
-  /** Call this after searching the remaining events, so that the result also covers events deleted during that search. */
+  /** Looks up the last deleted event. Call this after searching the remaining events, because retention may delete some in the meantime. */
   #lastDeleted(types: readonly Buffer[], from: number): Promise<number | undefined> | undefined {
     if (from >= this.state.context.segments.firstToken) return undefined
     return this.#tombstones.lastMatch(this.#criteria(types), from, this.slicer)

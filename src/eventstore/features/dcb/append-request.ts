@@ -21,7 +21,7 @@ export class AppendRequest {
   constructor(
     private readonly limits: AppendLimits,
     private readonly options: DcbOptions,
-    /** Receives each event in stored form and returns the event to store. */
+    /** A hook that is called with each event in stored form. Its return value is stored instead. */
     private readonly accept: (stored: Buffer) => Buffer = stored => stored
   ) {}
 

@@ -12,14 +12,14 @@ import { findTransaction, readEventIdentifier } from './find-transaction.js'
 import { SlowCheckMonitor } from './slow-checks.js'
 import type { DcbOptions } from './tag-limits.js'
 
-/** A slow condition check repeats to catch up with the log, until `apply` has at most this many events and tag changes left to check. */
+/** The leader repeats a slow condition check until at most this many new events and tag changes are left for `apply` to check. */
 const UNCHECKED_BACKLOG_MAX = 256
 const CHECK_ROUNDS_MAX = 8
 
 /**
  * Implements DcbEventStore.Append with optimistic concurrency control. The condition is checked in two phases, so that a slow check never
- * blocks the log: the leader checks up to its current head before proposing and records that position in the entry, and `apply` checks only
- * what has happened since.
+ * blocks the log. First, the leader checks it up to the current head, and records that position in the entry that it proposes. Then `apply`
+ * checks only what has happened since that position.
  */
 export class ConditionalAppends {
   readonly conflicts: ConflictMonitor
@@ -129,8 +129,8 @@ export class ConditionalAppends {
 
   /**
    * Handles a retried append. The first attempt may have been stored or lost, or may still be in flight. If it was stored, its result is
-   * returned. Otherwise the append runs again, but only if its own events match its condition. A second attempt then conflicts with the
-   * first, which guarantees that at most one attempt is stored.
+   * returned. Otherwise the append runs again, but only if its own events match the criteria of its condition. In that case the two
+   * attempts conflict with each other, so at most one of them is stored.
    */
   async #retry(request: AppendRequest, caller: Cancellable): Promise<AppendResult | Conflict> {
     const { condition, events, retriedFrom = 0 } = request
@@ -147,7 +147,7 @@ export class ConditionalAppends {
     const stored = await find(Math.max(condition.from, retriedFrom))
     if (stored !== undefined) return stored
     if (!events.some(event => matchesTerms(condition.criteria, eventTerms(event)))) throw cannotRetryError()
-    // If the condition's marker was beyond the head, the first attempt may be stored before the marker, where the condition cannot see it.
+    // The marker may have been beyond the head. The first attempt may then be stored before the marker, where it causes no conflict.
     const below = retriedFrom < condition.from ? await find(retriedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRetryError()
     const outcome = await this.append(request, this.store.createTimeSlicer(caller))

@@ -1,7 +1,7 @@
 import { ServerError } from '../../../wire/index.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
 
-/** The tests of released clients compare this exact text, so it cannot include the conflicting event. */
+/** The tests of released clients expect this exact text, so the message cannot mention the conflicting event. */
 const CONDITION_NOT_MET =
   'io.axoniq.axonserver.eventstore.api.ConsistencyConditionException: Consistency condition is not met.'
 const LOG_INTERVAL_MS = 1000

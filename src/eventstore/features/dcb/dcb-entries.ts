@@ -51,7 +51,7 @@ export function decodeAppendIf(entry: Buffer): CheckedCondition {
 export function decodeAppendIfEvents(entry: Buffer): { count: number; frames: Buffer } {
   const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_AT))
   const frames = entry.subarray(CONDITION_AT + conditionBytes)
-  // Copy small frames. The newest frames stay in memory, and a view would also pin a large condition outside all memory limits.
+  // Copy the frames if they are small. Recent frames are cached, and a view would keep a large condition in memory, unaccounted for.
   return {
     count: entry.readUInt32BE(COUNT_AT),
     frames: conditionBytes > frames.length ? Buffer.from(frames) : frames
@@ -63,7 +63,7 @@ export interface TagChange {
   readonly token: number
   /** The proposer's limit on tags per event, so that replicas with different settings reach the same result. */
   readonly tagsMax: number
-  /** The name and tags that the event was stored with (`event-tags.ts`), so that `apply` never has to read an old event file. */
+  /** The event's original name and tags (see `event-tags.ts`). They are included so that `apply` never reads an old event file. */
   readonly original: Buffer
   /** The encoded `AddTagsRequest` or `RemoveTagsRequest`. */
   readonly request: Buffer

@@ -27,8 +27,8 @@ export class DcbApi {
   }
 
   /**
-   * Whether this node treats the context as a DCB context. It is false for a classic context, and during a conversion while the tag index
-   * is being built. Nodes may disagree during a conversion, which is safe because `apply` does not use this flag: on every replica, the
+   * Whether this node treats the context as a DCB context. It is false for a classic context, and remains false during a conversion until
+   * the tag index is built. Nodes may therefore disagree. That is safe because `apply` does not use this flag: on every replica, the
    * classic events end at the first event stored in DCB form.
    */
   get isActive(): boolean {

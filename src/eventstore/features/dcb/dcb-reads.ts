@@ -37,7 +37,7 @@ export class DcbReads {
     return readSelection(request, this.options.criteriaTermsMax)
   }
 
-  /** Returns the position of the next event (GetHead). All events that any node has acknowledged have lower positions. */
+  /** Returns the position of the next event (GetHead). Every acknowledged event has a lower position, whichever node acknowledged it. */
   async head(): Promise<number> {
     this.state.current.requireActive()
     return (await this.store.currentLastToken()) + 1
@@ -72,9 +72,9 @@ export class DcbReads {
   }
 
   /**
-   * Yields the matching events and then follows the head (Stream), skipping deleted events. Stored and new events use the same code path,
-   * so there is no switchover between them. Runs until `controller` is aborted, either by the caller or by this node when it closes its
-   * streams. In the latter case, the abort reason is the error for the client.
+   * Yields the matching events, including new events as they arrive (Stream). Deleted events are skipped. Stored and new events use the
+   * same code path, so there is no switchover between them. Runs until `controller` is aborted. This node aborts the controller when it
+   * closes its streams, and sets the abort reason to the error that the client should receive. The caller may abort it too.
    */
   async *stream(
     { from, criteria }: Selection,
@@ -102,7 +102,7 @@ export class DcbReads {
           continue
         }
         const until = new Promise<void>(resolve => {
-          // Defer the read, so that the appends that stored the new events are acknowledged first.
+          // Defer the read, so that the writers of the new events get their acknowledgements first.
           wake = () => store.options.clock.defer(resolve)
           store.options.tail.wait(wake)
         })

@@ -32,8 +32,8 @@ import { type SearchScope, TagSearch } from './tag-search.js'
 export interface Conflict {
   readonly conflict: number
   /**
-   * Set if `apply` could not evaluate the condition, so the leader must check it again. This happens if an event was stored or retagged
-   * after the leader's check, and has since expired or may have been transformed.
+   * Set if `apply` could not evaluate the condition, so the leader must check it again. This happens if an event that was stored or
+   * retagged after the leader's check cannot be compared reliably, because it has expired or may have been transformed.
    */
   readonly isUnchecked?: true
 }
@@ -45,7 +45,7 @@ export interface DcbStateDeps {
   readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEvents }
 }
 
-/** During a conversion, a context stays classic while it has more unindexed events than this, since every DCB call would scan them. */
+/** A conversion does not take effect while more events than this are unindexed, because every DCB call would have to scan them. */
 const UNINDEXED_EVENTS_MAX = 10_000
 
 /** Applies conditional appends and tag changes. Results depend only on the events and their tags, never on the state of the index. */
@@ -132,7 +132,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     slicer: TimeSlicer
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
-    // The changed tags of an event remain in the state store after the event has been deleted.
+    // Tag changes remain in the state store even after their event has been deleted.
     const oldest = this.tombstones.areRelevant ? 0 : this.segments.firstToken
     try {
       for (let change = checked.tagChanges; change < tagChanges; change++) {
@@ -145,7 +145,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
       slicer.release()
     }
     const { segments, index, changes, transformedBefore } = this
-    // If an event was stored after a check, its tag changes also came after that check, so the loop above has already seen them.
+    // After an earlier check, only newer events are searched. Their tag changes are newer too, so the loop above has already seen them.
     const scope = { segments, index, changes, transformedBefore, ignoresAddedTags: checked.head > 0 }
     return new TagSearch(scope, criteria, slicer).first(Math.max(from, checked.head), head)
   }
@@ -208,8 +208,8 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   /**
-   * Returns whether a retagged event may match. A transformation may have renamed the event since its name was stored with its tags. In
-   * that case only the tags are compared, and the leader checks the condition again.
+   * Returns whether a retagged event may match. The name recorded with its tags is stale if a transformation has since renamed the event.
+   * If that is possible, only the tags are compared, and the leader checks the condition again.
    */
   #mayMatch(criteria: Criteria, token: number, event: EventTags): boolean {
     return token < this.transformedBefore

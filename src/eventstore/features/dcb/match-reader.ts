@@ -2,7 +2,7 @@ import { EventDeletedError, type EventSegments } from '../../../storage/index.js
 import type { MatchedEvent } from '../../core/tags/criteria.js'
 import { decodeFileOffset, decodeSizeBound, type Match } from './index/posting-list.js'
 
-/** Limits of one read. A stalled reader holds at most this much memory, or a single larger event. */
+/** Limits on a single read. They bound the memory that a stalled reader holds, unless one event alone exceeds the byte limit. */
 export const EVENTS_PER_READ = 128
 export const BYTES_PER_READ = 512 * 1024
 

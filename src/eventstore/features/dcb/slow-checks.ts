@@ -11,7 +11,7 @@ export class SlowCheckMonitor {
 
   constructor(private readonly options: Pick<ContextOptions, 'clock' | 'log' | 'name'>) {}
 
-  /** Runs and times a check. Failed checks are measured too, because the client may have cancelled a check for being slow. */
+  /** Runs and times a check. Checks that throw are timed too, because the client may have cancelled the call after waiting too long. */
   async measure<T>({ from, criteria }: Selection, check: () => Promise<T>): Promise<T> {
     const { clock, log, name } = this.options
     const startedMs = clock.monotonicMs()

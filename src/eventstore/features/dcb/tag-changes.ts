@@ -29,8 +29,8 @@ const TAGS_BYTES_MAX = 1024 * 1024
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Records tags that were added or removed after an event was stored. Event files and the index are immutable, so searches also consult this
- * class.
+ * Records tags that were added or removed after an event was stored. These changes never reach the event files or the index, which are
+ * immutable, so searches must also consult this class.
  */
 export class TagChanges implements SavedTagChanges {
   count: number

@@ -8,9 +8,9 @@ import type { SearchScope } from './tag-search.js'
 const KEYS_MAX = 1000
 
 /**
- * Returns the sorted keys of all tags with this value on the events with `from` ≤ token < `to`. The result may include keys from outside
- * that range. It omits tags added after an event was stored, and keys that the index holds only as a hash. Throws AXONIQ-2001 if there are
- * more than 1,000 keys.
+ * Returns the sorted keys of all tags that have this value. Searches the events with `from` ≤ token < `to`, but may also return keys from
+ * outside that range. Omits tags that were added after an event was stored, and keys that the index holds only as a hash. Throws
+ * AXONIQ-2001 if there are more than 1,000 keys.
  */
 export async function keysWithValue(
   { segments, index }: SearchScope,

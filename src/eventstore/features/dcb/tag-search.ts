@@ -74,7 +74,7 @@ export class TagSearch {
 
   /**
    * Yields all matches in batches. An empty batch signals that a large event follows, so that the caller can wait for memory. If the search
-   * reaches deleted events, including events deleted while it runs, it awaits `onDeleted` before yielding any later match.
+   * reaches deleted events, it awaits `onDeleted` before yielding any later match. This also applies to events deleted during the search.
    */
   async *events(
     from: number,
@@ -93,8 +93,8 @@ export class TagSearch {
         yield events
         delivered += events.length
         if (delivered < EVENTS_PER_TICK) continue
-        // Only yield to the event loop here, without queueing for a permit. If readers with many matches queued behind other searches, a
-        // large number of projections could not keep up with appends.
+        // Yield to the event loop, but do not queue for a permit. If readers with many matches had to wait behind other searches,
+        // projections would fall behind the appends when many of them are running.
         delivered = 0
         await this.slicer.yield()
       }
@@ -152,8 +152,8 @@ export class TagSearch {
   }
 
   /**
-   * Matches events by their original names and tags. A long search ends its page after each memtable or SSTable, which releases its permit
-   * to a waiting search.
+   * Matches events by their original names and tags. A long search returns a page after each memtable or SSTable, so that a waiting search
+   * can take over its permit.
    */
   async #searchIndex(range: SearchRange): Promise<Page> {
     const { index } = this.scope

@@ -8,7 +8,7 @@ import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-sna
 import { type KeyedSnapshot, KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOTS_PER_READ = 16
-/** After a snapshot larger than this, the next read fetches only one snapshot. */
+/** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
 
 export interface KeyedSnapshotDeps {
@@ -23,7 +23,7 @@ export class KeyedSnapshotApi {
     private readonly deps: KeyedSnapshotDeps
   ) {}
 
-  /** Stores a snapshot (Add), replacing any with the same key and sequence. `prune` also deletes the key's lower-sequence snapshots. */
+  /** Stores a snapshot (Add), replacing any with the same key and sequence. If `prune` is set, deletes those with a lower sequence. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
     checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
     throwIfRefused(checkTransactionSize(1, snapshot.length, this.store.limits))

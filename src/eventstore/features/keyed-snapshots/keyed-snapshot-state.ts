@@ -37,8 +37,8 @@ const DELETIONS_MAX = 1000
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Stores snapshots by key. Clients almost always prune older snapshots when they add one. That case overwrites a single value, so it needs
- * no range read, and deleted keys do not accumulate in the state store.
+ * Stores snapshots by key. Clients almost always prune older snapshots when they add one, so that case is implemented by overwriting a
+ * single value. It needs no range read, and leaves no deleted keys in the state store.
  */
 export class KeyedSnapshotState implements FeatureState {
   /** The result of `prepare`. If the next entry deletes snapshots, `lowest` holds up to `DELETIONS_MAX + 1` of the lowest sequences. */

@@ -6,15 +6,15 @@ import type { DeletionStep } from './retention-entries.js'
 import type { RetentionState } from './retention-state.js'
 import { createTombstone, type Tombstone } from './tombstones.js'
 
-/** A deletion entry takes no more events once it reaches one of these limits. A tombstone typically takes 25 bytes, and at most 422. */
+/** Limits on the events that one log entry deletes. A tombstone is typically 25 bytes long, and at most 422. */
 const TOMBSTONES_MAX = 2048
 const EVENT_BYTES_MAX = 16 * 1024 * 1024
 const EVENTS_PER_READ = 128
 const BYTES_PER_READ = 512 * 1024
 
 /**
- * Prepares the next step of deleting the events before a token, by reading the oldest remaining events and deriving their tombstones.
- * Classic contexts get tombstones too, because they may be converted later. Rejects if an event cannot be read.
+ * Prepares the next step in deleting the events before a token. Reads the oldest remaining events and derives their tombstones. Classic
+ * contexts get tombstones too, because they may be converted later. Rejects if an event cannot be read.
  */
 export async function prepareDeletion(
   state: RetentionState,

@@ -22,7 +22,7 @@ import {
 
 const NAME = 'retention'
 
-/** The feature version from which every member can open a store that has stubs or lacks its first segment files. */
+/** The feature version that introduced support for stores that contain stubs or lack their first segment files. */
 const RETENTION_FEATURE_VERSION = 3
 
 /** A live view of a context's retention state. It follows the log until a state transfer replaces the state. */
@@ -61,8 +61,8 @@ export class RetentionApi {
   }
 
   /**
-   * Records a time watermark. Its time must have been read from the clocks after all events before its token were stored. Set `isSeal` if
-   * the token came from `sealSegment`.
+   * Records a time watermark. The caller must read the clocks only after all events before the watermark's token have been stored. Set
+   * `isSeal` if the token came from `sealSegment`.
    */
   async recordWatermark(watermark: TimeWatermark, isSeal: boolean): Promise<void> {
     await this.#propose(RetentionEntry.watermark, encodeWatermark(watermark, isSeal))

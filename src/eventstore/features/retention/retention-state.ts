@@ -29,9 +29,9 @@ export interface SavedRetention {
   readonly markedBefore?: number
   /** The newest watermark that is a segment boundary on every replica. */
   readonly lastSeal?: TimeWatermark
-  /** Number of tombstones written. A tag or name is counted again for each deletion entry that has a tombstone for it. */
+  /** Number of tombstones written. A tag or name counts once per deletion entry in which it occurs. */
   readonly tombstonesWritten?: number
-  /** The tombstones for events before this token were lost with an earlier state, so those events may have had any name and tags. */
+  /** Tombstones for events before this token were lost along with the state store. Those events may have had any name and tags. */
   readonly tombstonesLostBefore?: number
   /** Whether the context's `event.deleted-events` property is `ignore`. */
   readonly ignoresDeleted?: boolean
@@ -41,12 +41,12 @@ const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
 /** Overlay size above which a deletion triggers a checkpoint. Buffered tombstones take several times more memory than log space. */
 const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
-/** Returns the checkpoint value for a context that has lost everything but its event files, which start at this token. */
+/** Returns the checkpoint value for a context of which only the event files survive. `token` is the first token in those files. */
 export function retentionAfterStateLoss(token: number): SavedRetention {
   return { expiredBefore: token, deletedBefore: token, tombstonesLostBefore: token }
 }
 
-/** A tombstone records an event's name and tags, so retention depends on the two features that can change them. */
+/** Retention depends on the two features that can change an event's name or tags, because tombstones record both. */
 export interface RetentionStateDeps {
   readonly transformations: { readonly effectiveCount: number }
   readonly dcb: {
@@ -64,7 +64,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   readonly tombstones: Tombstones
   /** Cache for `oldestWatermark`. Cleared whenever an entry is applied. */
   #oldestWatermark: Promise<TimeWatermark | undefined> | undefined
-  /** Set by `prepare` if an event that the next entry deletes was retagged after the leader read it. */
+  /** Set by `prepare` if the next entry would delete an event whose tags have changed since the leader read them. */
   #wasRetagged = false
   #services: BackgroundServices | undefined
 
@@ -191,8 +191,8 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     }
     this.saved = { ...this.saved, tombstonesWritten }
     overlay.delete(this.#watermarkBucket, encodeOrdered(to))
-    // From now on, if the leader's check of an append condition did not cover these events, `apply` makes the leader check again. That
-    // check consults the tombstones.
+    // `apply` can no longer check append conditions against these events. If the leader's check did not cover them, the leader has to check
+    // again, using the tombstones.
     this.#expireBefore(to)
     this.#deleteBefore(to)
     if (overlay.bytes > OVERLAY_BYTES_MAX) this.#checkpointSoon()

@@ -36,8 +36,8 @@ export function createTombstone(term: Term, token: number, typeTag?: Term): Tomb
 }
 
 /**
- * Stores and queries tombstones, which are replicated state. They distinguish an entity whose events were deleted from an entity that never
- * had events.
+ * Stores and queries tombstones, which are replicated state. Without them, an entity whose events were deleted would look like an entity
+ * that never had events.
  */
 export class Tombstones implements DeletedEvents {
   constructor(
@@ -60,8 +60,8 @@ export class Tombstones implements DeletedEvents {
   }
 
   /**
-   * Returns an upper bound on the token of the last deleted event that matched, or undefined if there is no match at or after `from`. The
-   * bound is exact if each criterion has a single term. A criterion with several terms matches even if they occurred on different events.
+   * Returns an upper bound on the token of the last matching deleted event, or undefined if there is no match at or after `from`. The bound
+   * is exact if each criterion has a single term. A criterion with several terms matches even if those terms occurred on different events.
    * An event whose tombstones were lost matches every criterion.
    */
   async lastMatch(criteria: Criteria, from: number, slicer: TimeSlicer): Promise<number | undefined> {
@@ -99,7 +99,7 @@ export class Tombstones implements DeletedEvents {
   async keysWithValue(value: Buffer, from: number): Promise<Buffer[]> {
     if (!this.areRelevant) return []
     const [bucket, prefix] = this.#locate(keyOf(encodeTerm(value)))
-    // The range excludes two cases: an event name with the same text, which has no key, and hashed keys, which start with 0xff.
+    // The range excludes the tombstone of an event name equal to `value`, which has no tag key. It also excludes hashed keys (0xff).
     const range = { gte: Buffer.of(...prefix, 0), lt: Buffer.of(...prefix, 0xff), limit: KEYS_MAX }
     return (await this.context.overlay.range(bucket, range))
       .filter(item => item.value.readUIntBE(0, TOKEN_BYTES) >= from)

@@ -47,8 +47,8 @@ async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
 }
 
 /**
- * Returns the tokens of all schedules due by `dueMs`, grouped by event. An event has several tokens if a client scheduled it again after
- * losing the first response.
+ * Returns the tokens of all schedules that are due by `dueMs`, grouped by event. An event has several tokens if the client lost the first
+ * response and scheduled the event again.
  */
 async function tokensByEvent(
   schedules: ScheduleStore,

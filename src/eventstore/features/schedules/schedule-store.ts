@@ -29,8 +29,8 @@ export class ScheduleStore {
   ) {}
 
   /**
-   * Loads a schedule for the next entry. Returns undefined if the schedule is already in memory. The schedule is cached here in both cases,
-   * because a checkpoint may evict it from the overlay before `apply`.
+   * Loads a schedule for the next entry. Returns undefined if no read is needed. Even then, this class keeps its own reference to the
+   * schedule, because a checkpoint may evict it from the overlay before `apply` runs.
    */
   prepare(token: string): Promise<void> | undefined {
     if (token === '') return undefined
@@ -67,8 +67,8 @@ export class ScheduleStore {
   }
 
   /**
-   * Stores a schedule, and removes the schedule that it replaces, which must have been prepared. Returns false if `keepsEvent` is set but
-   * the replaced schedule is no longer pending.
+   * Stores a schedule and removes the one that it replaces. Call `prepare` for the replaced schedule first. Returns false if `keepsEvent`
+   * is set but the replaced schedule is no longer pending.
    */
   replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean): boolean {
     const replaced = replaces === '' ? undefined : this.remove(replaces)

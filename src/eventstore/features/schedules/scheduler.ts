@@ -3,7 +3,7 @@ import type { ServerError } from '../../../wire/index.js'
 import type { ApiServices, LeaderTask } from '../../core/feature.js'
 import type { ScheduleState } from './schedule-state.js'
 
-/** Maximum timer delay. Timers do not follow the wall clock, so this bounds how late an event can be after the clock jumps forward. */
+/** Maximum timer delay. Timers ignore jumps of the wall clock, so a forward jump can make an event late by up to this amount. */
 const SLEEP_MS_MAX = 10_000
 const RETRY_MS_MAX = 60_000
 const RETRY_MS_MIN = 100
@@ -68,7 +68,7 @@ export class Scheduler implements LeaderTask {
       const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
       const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
       if (this.#nextRun.isStopped) return undefined
-      // Propose the entries concurrently and in order, so that they share fsyncs. A retry after a failure publishes no event twice.
+      // Propose the entries in order, without waiting for each, so that they share fsyncs. Retrying never publishes an event twice.
       await Promise.all(due.map(({ token }) => this.#publish(token)))
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
     }

@@ -14,7 +14,6 @@ import {
 } from './snapshot-state.js'
 import { SnapshotKey, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
 
-/** What the snapshot API uses from other features, and its options. */
 export interface SnapshotDeps {
   readonly options: SnapshotOptions
   readonly dcb: { readonly isActive: boolean }
@@ -86,8 +85,8 @@ export class SnapshotApi {
   }
 
   /**
-   * Calls `watcher` for each new snapshot until `stop` is called, or until a state transfer makes `isCurrent` return false. `watcher` runs
-   * inside `apply` and must not throw.
+   * Calls `watcher` for each new snapshot until `stop` is called. A state transfer also ends the watch, and `isCurrent` then returns false.
+   * `watcher` runs inside `apply` and must not throw.
    */
   watch(watcher: (aggregateId: string, sequenceNumber: number) => void): {
     stop(): void
@@ -98,8 +97,8 @@ export class SnapshotApi {
   }
 
   /**
-   * Rejects a snapshot if the aggregate has no event with its sequence number. The client must have derived that number by counting events,
-   * and later reads would resend events that the snapshot already covers.
+   * Rejects a snapshot if its sequence number does not belong to any event of the aggregate. Such a number comes from a client that counts
+   * events. If the snapshot were stored, later reads would resend events that it already covers.
    */
   async #checkPosition(head: ScannedEvent): Promise<void> {
     await this.store.caughtUp()

@@ -10,14 +10,14 @@ export const SnapshotEntry = {
   /** Rejected if its sequence number is higher than that of the aggregate's last event. */
   checked: 2,
   /**
-   * Stored without a check. Either the proposer has already checked the sequence number (in a DCB context), or it has the check disabled
-   * (since `ENTRY_CHECK_FEATURE_VERSION`).
+   * Stored without a check in `apply`. In a DCB context, the proposer has already checked the sequence number. Since
+   * `ENTRY_CHECK_FEATURE_VERSION`, this kind is also used if the check is disabled on the proposer.
    */
   unchecked: 6
 } as const
 
 /**
- * The feature version from which the entry kind determines whether a snapshot's sequence number is checked. In earlier versions, each
+ * Starting with this feature version, the entry kind determines whether a snapshot's sequence number is checked. In earlier versions, each
  * replica used its own setting.
  */
 export const ENTRY_CHECK_FEATURE_VERSION = 2

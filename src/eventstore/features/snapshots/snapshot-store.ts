@@ -86,7 +86,7 @@ export class SnapshotStore {
     this.context.options.indexMemory.aggregateCacheBudget.remove(this.#clearPresenceCache)
   }
 
-  /** Uses a point read, so that the state store's Bloom filter can rule out the many aggregates that have no snapshots. */
+  /** Uses a point read rather than a range read. Most aggregates have no snapshots, and the store's Bloom filter rules those out. */
   async #loadPresence(aggregateId: string): Promise<boolean> {
     const before = this.count
     const value = await this.context.overlay.get(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'))

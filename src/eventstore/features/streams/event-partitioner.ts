@@ -16,13 +16,13 @@ export const ALL_SEGMENTS = -2
 
 const CACHED_RUNS_MAX = 64
 
-/** Applies a stream's filter and sequencing policy to events, producing the hashes that assign them to segments. */
+/** Applies a stream's filter and sequencing policy to events. The resulting hash of each event determines its segment. */
 export class EventPartitioner {
   /** Called for each event whose filter or path evaluation exceeded its limits. Such an event is still delivered. */
   onUndecided: ((token: number) => void) | undefined
   readonly #policy: SequencingPolicy
   readonly #select: ((run: EventRun) => ReturnType<EventSelector['select']>) | undefined
-  /** Recent results, so that a segment that closely follows another does not evaluate the same events again. */
+  /** Caches recent results. Segments often read the same events shortly after each other, and need not evaluate them again. */
   readonly #cache: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
 
   /** Throws AXONIQ-2311 if the definition is invalid or this node does not support it. */

@@ -9,13 +9,13 @@ type HashFunction = (event: Buffer, token: number) => number
 /** Determines which events must be handled in order: those with the same sequence key. */
 export interface SequencingPolicy {
   readonly paths: readonly PayloadPath[]
-  /** The fallback hash function, for events in which none of the `paths` finds a value. */
+  /** The fallback hash function. It is used if none of the `paths` finds a value in the event. */
   readonly hashOf: HashFunction
 }
 
 const BY_PROPERTY = 'PropertySequencingPolicy'
 const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
-/** Two protobuf tags and one field number of `Event` in event.proto. */
+/** Fields of `Event` in event.proto. The first two constants are protobuf tags, and the third is a field number. */
 const IDENTIFIER_TAG = 10
 const AGGREGATE_TAG = 18
 const META_DATA_FIELD = 7

@@ -9,7 +9,7 @@ export interface StreamDefinition {
 
 /** One partitioning of a stream into segments. Every reset or resize starts a new generation. */
 export interface StreamGeneration {
-  /** Unique within the context, so that progress is never credited to another generation or to a later stream with the same id. */
+  /** Unique within the context. Progress therefore cannot be credited to the wrong generation, or to a later stream with the same id. */
   readonly generation: number
   /** For each segment, the token up to which its events have been handled. */
   readonly positions: readonly number[]
@@ -25,7 +25,7 @@ export interface EarlierGeneration extends StreamGeneration {
 export interface StreamRecord extends StreamGeneration {
   readonly id: string
   readonly definition: StreamDefinition
-  /** Superseded generations, retained until all current segments have passed their positions. */
+  /** Superseded generations. Each is retained until all current segments have advanced past its positions. */
   readonly earlier: readonly EarlierGeneration[]
   /** The errors that clients have reported, by segment. */
   readonly errors: Readonly<Record<number, string>>
@@ -55,7 +55,7 @@ export function resetStream(
 ): StreamRecord {
   const earlier = allGenerations(record).map(old => ({
     generation: old.generation,
-    // A position may be beyond the last event, but future events are not replays.
+    // Clamp positions that are beyond the last event, because future events must not be marked as replays.
     positions: old.positions.map(reached => Math.min(reached, lastToken)),
     handled: 'replay' as const
   }))
@@ -79,8 +79,8 @@ export function withProgress(record: StreamRecord, progress: readonly SegmentPro
 }
 
 /**
- * Returns whether to skip or replay an event that an earlier generation has handled, or undefined if the event is new. `hash` is the hash
- * of its sequence key.
+ * Returns how to treat an event that an earlier generation has already handled: skip it or replay it. Returns undefined if the event is
+ * new. `hash` is the hash of the event's sequence key.
  */
 export function classifyRedelivery(
   earlier: readonly EarlierGeneration[],
@@ -98,8 +98,8 @@ export function classifyRedelivery(
 }
 
 /**
- * Returns the earlier generations plus the current generation. Beyond `EARLIER_MAX`, the least advanced generation is dropped, and its
- * events may be redelivered.
+ * Returns the earlier generations plus the current one. If there are more than `EARLIER_MAX`, the earlier generation with the least
+ * progress is dropped. The events that it handled may then be redelivered.
  */
 function allGenerations({ earlier, generation, positions }: StreamRecord): EarlierGeneration[] {
   const retained = [...earlier].sort((a, b) => highest(b) - highest(a)).slice(0, EARLIER_MAX - 1)

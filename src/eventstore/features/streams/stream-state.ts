@@ -38,7 +38,7 @@ export type StreamChange = { readonly id: string } & (
   | { readonly kind: 'delete' }
 )
 
-/** Holds a context's persistent streams in memory. Its checkpoint value is the newest generation, or undefined if none has existed. */
+/** Holds a context's persistent streams in memory. The checkpoint value is the newest generation number, if there has been one. */
 export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
   /** Called from `apply` when a stream has been deleted or has a new generation. */

@@ -2,9 +2,9 @@
 
 export interface SegmentStatus {
   readonly segment: number
-  /** The stored position: the token up to which the segment's events have been handled. */
+  /** The stored position. The segment's events have been handled up to this token. */
   readonly position: number
-  /** Number of events in the context that the segment has not passed yet, including those that belong to other segments. */
+  /** How many events the segment is behind the head. Events that belong to other segments count too. */
   readonly lag: number
   /** The client that holds the segment, or an empty string if it is unassigned. */
   readonly clientId: string

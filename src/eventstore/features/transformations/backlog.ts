@@ -5,14 +5,14 @@ import type { TransformationStore } from './transformation-store.js'
 /** A transformation that this replica has not finished processing. */
 export interface BacklogItem {
   transformation: Transformation
-  /** This replica's segment files contain all of the transformation's changes below this token. */
+  /** All of the transformation's changes below this token have been written to this replica's segment files. */
   rewrittenTo: number
 }
 
 /**
- * The transformations for which this replica still has to rewrite segments or delete keys, oldest first. Until then, reads take the changed
- * events of applied transformations from the state store. A replica that is slow, was offline or has a full disk therefore never serves old
- * content, and does not delay the other replicas.
+ * The transformations for which this replica still has to rewrite segments or delete keys, oldest first. Until a segment is rewritten,
+ * reads fetch its transformed events from the state store. A replica therefore never serves old content, even if it is slow, was offline or
+ * has a full disk. Nor does it delay the other replicas.
  */
 export class TransformationBacklog implements EventOverlay {
   readonly items: BacklogItem[] = []

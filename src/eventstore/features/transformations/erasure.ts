@@ -25,7 +25,7 @@ export async function eraseOldContent(environment: WorkerEnvironment): Promise<v
     () => !segments.retention.hasDeleted
   )
   await discardReceived()
-  // A replica that caught up from the log rather than by state transfer still has the files of its preserved store.
+  // If the replica caught up from the log rather than by state transfer, the files of its preserved store are still on disk.
   await new ReturnedSegments(options).release()
   await waiter.until(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',

@@ -14,10 +14,10 @@ export interface WorkerEnvironment extends BackgroundServices {
   readonly waiter: WorkerWaiter
 }
 
-/** Name of the temporary file, in the context's directory, to which the next version of a segment is written. */
+/** Name of the temporary file that receives the rewritten segment. The file is in the context's directory. */
 const TEMPORARY_FILE = 'rewritten.unfinished'
 
-/** Rewrites the segments that lack a transformation's changes, one at a time. The version in each segment file records the progress. */
+/** Rewrites each segment that does not yet contain the transformation's changes. The version in each file records the progress. */
 export async function rewriteSegments(environment: WorkerEnvironment, item: BacklogItem): Promise<void> {
   const { stored, context } = environment
   const { segments, options } = context
@@ -80,7 +80,7 @@ async function rewriteSegment(
 
 /**
  * Fetches the rewritten segment from a peer, and returns false if no peer has it. This is needed if the local segment is too corrupt to
- * rewrite, because it can no longer be repaired once the other replicas have rewritten their copies.
+ * rewrite. Normal repair is impossible once the other replicas have rewritten their copies.
  */
 async function fetchRewritten(
   environment: WorkerEnvironment,
@@ -99,8 +99,8 @@ async function fetchRewritten(
 }
 
 /**
- * Replaces a segment file once no backup or state transfer is running, because both need the files to stay unchanged. They start only under
- * the checkpointer's lock, so the replacement holds that lock too.
+ * Replaces a segment file once no backup or state transfer is running, because both need the files to stay unchanged. Holds the
+ * checkpointer's lock, which prevents a backup or state transfer from starting during the replacement.
  */
 function replaceWhenUnused(
   { waiter, checkpointer, isCopying }: WorkerEnvironment,

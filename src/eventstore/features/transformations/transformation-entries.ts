@@ -13,8 +13,8 @@ export const TransformationEntry = { step: 50 } as const
 /** One step in the lifecycle of a transformation. Stored as JSON in log entries. */
 export type TransformationStep =
   /**
-   * `filesVersion` is the highest version among the leader's segments. The files may be older than the state, and then have versions from
-   * transformations that the state does not record.
+   * `filesVersion` is the highest version of any segment file on the leader. The new transformation gets a higher number. This matters if
+   * the files predate the state, because they may have been rewritten by transformations that the state does not record.
    */
   | {
       readonly kind: 'start'

@@ -46,10 +46,10 @@ export type TransformationProgress = Pick<
 >
 
 const DESCRIPTION_CHARACTERS_MAX = 2000
-/** Limits on the changes in one entry, so that appends queued behind it are barely delayed. */
+/** Limits on the changes in one entry. A larger entry would delay the appends that are queued behind it. */
 const ENTRY_CHANGES_MAX = 16
 const ENTRY_BYTES_MAX = 256 * 1024
-/** How long a request waits for a running compaction. Most compactions finish sooner, and clients are not notified of their completion. */
+/** How long a request waits for a running compaction. Clients cannot tell when a compaction ends, and most end within this time. */
 const COMPACTION_WAIT_MS = 5000
 const POLL_INTERVAL_MS = 20
 
@@ -148,7 +148,7 @@ export class TransformationApi {
   }
 }
 
-/** Validates the requests up to, but excluding, the first invalid request. The next call starts with the invalid request, and throws. */
+/** Validates the requests and returns their changes, stopping at an invalid request. Throws only if the first request is invalid. */
 async function prepareChanges(
   context: Pick<StateServices, 'segments' | 'options'>,
   requests: readonly ChangeRequest[]

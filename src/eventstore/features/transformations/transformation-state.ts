@@ -24,7 +24,7 @@ export interface SavedTransformations {
   readonly extent: ChangeBounds
   /** Number of accepted `Compact` requests. */
   readonly compactions: number
-  /** The `number` of the transformation that was newest when the last `Compact` request was accepted. */
+  /** The `number` of the newest transformation at the time of the last accepted `Compact` request. */
   readonly compactedThrough?: number | undefined
 }
 
@@ -34,7 +34,7 @@ export interface TransformationStateDeps {
   readonly dcb: { eventsTransformed(): void }
 }
 
-/** The replicated state of transformations. It determines the content of events, and `TransformationWorker` updates the files to match. */
+/** The replicated state of transformations. It is authoritative for event content; `TransformationWorker` updates the files to match. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
   readonly backlog: TransformationBacklog

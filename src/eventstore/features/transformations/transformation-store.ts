@@ -31,8 +31,8 @@ const PAGE_CHANGES_MAX = 128
 const PAGE_BYTES_MAX = 1024 * 1024
 
 /**
- * Stores transformations and their changes. Each replica deletes a change as soon as its own files contain that change, so these keys
- * differ between replicas. A replica's keys and files together always yield the same events, even in a state transfer or backup.
+ * Stores transformations and their changes. Each replica deletes a change from the state store as soon as its own files contain the change,
+ * so the keys differ between replicas. Keys and files together yield the same events on every replica, and in a state transfer or backup.
  */
 export class TransformationStore {
   constructor(private readonly context: Pick<StateServices, 'options' | 'overlay' | 'keySpace'>) {}
@@ -88,7 +88,7 @@ export class TransformationStore {
     return writeKey(store, this.#bucket(Section.erased), this.#erasureMarker(compaction), { sync: true })
   }
 
-  /** The marker includes the journal's identity, because a state transfer copies the sender's marker, which is not valid on this node. */
+  /** The marker includes the journal ID. A state transfer copies the sender's marker, which must not be mistaken for this node's own. */
   #erasureMarker(compaction: number): Buffer {
     const { keySpace, options } = this.context
     return Buffer.from([compaction, keySpace, options.sequencer.recoveredLog?.identity].join())

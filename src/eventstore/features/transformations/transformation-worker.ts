@@ -19,13 +19,13 @@ interface WorkerState extends Pick<WorkerEnvironment, 'context' | 'stored'> {
 const FAILURES_TO_REPORT = 2
 
 /**
- * Applies transformations to one replica's files in the background. Every step is idempotent, so it simply restarts after a crash or
- * failure.
+ * Applies transformations to one replica's files in the background. Every step is idempotent, so the worker simply repeats a step after a
+ * crash or failure.
  */
 export class TransformationWorker {
   readonly #environment: WorkerEnvironment & { readonly state: WorkerState }
   readonly #task: BackgroundTask
-  /** Consecutive failures during which no event was rewritten. */
+  /** Counts consecutive failures. The count restarts whenever the rewrite makes progress. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
   constructor(state: WorkerState, services: BackgroundServices) {

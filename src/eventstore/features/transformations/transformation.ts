@@ -9,12 +9,12 @@ export interface Transformation {
   readonly state: 'ACTIVE' | 'CANCELLED' | 'APPLYING' | 'APPLIED'
   /** The sequence of the last stored request, or −1 if there is none. */
   readonly sequence: number
-  /** The number of applied transformations once this transformation has been applied. */
+  /** The context's count of applied transformations after this one is applied. */
   readonly version: number
   readonly applyRequester: string
   /** When it was applied, in milliseconds since the epoch, or −1 if it has not been applied. */
   readonly appliedAtMs: number
-  /** The bounds of its changes. The field name is fixed by the stored format, and is unrelated to segment extents. */
+  /** The bounds of the changes. The name `extent` is fixed by the stored format and has nothing to do with segment extents. */
   readonly extent: ChangeBounds
 }
 
@@ -30,7 +30,7 @@ export interface ChangeBounds {
   readonly postdated?: PostdatedEvents | undefined
 }
 
-/** The lowest token and the latest new timestamp among the events whose timestamps were moved forward. */
+/** Summarizes the events whose timestamps were moved forward: their lowest token and their latest new timestamp. */
 export interface PostdatedEvents {
   readonly token: number
   readonly timestampMs: number
@@ -73,7 +73,7 @@ export function checkIdle(newest: Transformation | undefined): ServerError | und
   )
 }
 
-/** The precondition of a request: transformation `id` is active and, if `lastSequence` is given, its last request has that sequence. */
+/** Requires that transformation `id` is active. If `lastSequence` is given, the last stored request must also have that sequence. */
 export interface RequestPrecondition {
   readonly id: string
   readonly lastSequence?: number

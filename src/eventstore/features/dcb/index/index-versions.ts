@@ -11,8 +11,8 @@ export interface AppliedTransformations {
 }
 
 /**
- * Rebuilds the tag index after each applied transformation, because a transformation keeps the tags of events but may change their names.
- * Until the new index has caught up, the old index serves lookups by tag, and searches read the names from the events.
+ * Rebuilds the tag index after each applied transformation, because a transformation may change the names of events. Tags never change this
+ * way, so the old index still serves lookups by tag until the new index has caught up. Meanwhile, searches read names from the events.
  */
 export class IndexVersions {
   /** The index that searches use. */

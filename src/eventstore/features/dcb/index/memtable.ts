@@ -12,7 +12,7 @@ const SORT_BATCH_TERMS = 2048
 export class Memtable implements PostingSource {
   readonly cost = WorkCost.term
   memoryBytes = 0
-  /** Total size of the indexed events, which a restart must read to rebuild this memtable. */
+  /** Total size of the indexed events. After a restart, this many bytes must be read to rebuild the memtable. */
   eventBytes = 0
   /** The posting list of each term, as offsets from `firstToken`. */
   readonly #events = new Map<Term, number[]>()

@@ -36,8 +36,8 @@ export class PostingListSearch {
   }
 
   /**
-   * Intersects posting lists with a leapfrog join. Each tag is one requirement, and all names together form one more. The requirements take
-   * turns advancing the candidate token to their next event, until all agree. The rarest requirement therefore determines the cost.
+   * Intersects posting lists with a leapfrog join. Each tag is one operand of the join, and the union of the names is another. Each operand
+   * in turn advances the candidate token to its next event, until all operands agree. The rarest operand therefore determines the cost.
    */
   async #intersect({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
     const { source, slicer } = this
@@ -87,7 +87,7 @@ class TermCursor {
     if (this.token >= from) return true
     const postings = this.#postings
     if (postings === undefined) return false
-    // Tokens increase by at least one per posting, which bounds the binary search.
+    // Tokens are strictly increasing, so the target is at most `from - this.token` postings ahead.
     let high = Math.min(postings.length, this.#index + from - this.token)
     let low = this.#index
     while (low < high) {

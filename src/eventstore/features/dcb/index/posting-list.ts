@@ -41,7 +41,7 @@ export interface PostingSource {
 export const POSTING_BYTES = 11
 const SIZE_CLASSES = 32
 
-/** Packs an event's byte offset in its segment file and its size class into one number. Readers use the size class to bound memory. */
+/** Packs two values into one number: an event's offset in its segment file, and its size class, which readers use to bound memory. */
 export function encodeLocation(position: number, eventBytes: number): number {
   return position * SIZE_CLASSES + (32 - Math.clz32(eventBytes))
 }
@@ -108,7 +108,7 @@ export function mergeMatches(
   return merged
 }
 
-/** Returns the token up to which (exclusive) `found` is complete. If `found` has reached the limit, later matches may be missing. */
+/** Returns the token before which `found` contains every match. That is `to`, unless the search stopped at `limit`. */
 export function completeUpTo(found: readonly Match[], { to, limit }: SearchRange): number {
   return found.length < limit ? to : found.at(-1)!.token + 1
 }

@@ -44,7 +44,7 @@ export class SSTableBlock {
     return this.bytes.readUIntBE(this.#start(entry + 1) - POSTING_BYTES, 6)
   }
 
-  /** Returns the first entry that has either this term and a token of at least `from`, or a later term. Otherwise returns `count`. */
+  /** Returns the index of the first entry that sorts at or after (`term`, `from`), or `count` if there is none. */
   find(term: Term, from: number): number {
     let low = 0
     let high = this.count

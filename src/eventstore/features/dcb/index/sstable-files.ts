@@ -16,7 +16,7 @@ import { SSTableWriter } from './sstable-writer.js'
 const FORMAT = 2
 /** Each version of the index has its own directory. */
 const DIRECTORY_NAME = /^tags(?:-([1-9]\d*))?$/
-/** A file name holds the first token, next token, level, block count, and checksum of the last event. */
+/** Matches a table's file name: first token, next token, level, block count, and the checksum of the last event. */
 const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
 const TEMPORARY_SUFFIX = '.unfinished'
 
@@ -39,8 +39,8 @@ export class SSTableFiles {
   }
 
   /**
-   * Opens a gapless sequence of tables that starts at the first token and matches the event files. Where tables overlap, the largest is
-   * chosen. Deletes all other tables.
+   * Opens a gapless sequence of tables, starting at the first token. Each table must match the event files. If tables overlap, the largest
+   * is chosen. All other tables are deleted.
    */
   async openAll(): Promise<SSTable[]> {
     const { fs } = this.options
@@ -129,8 +129,9 @@ export class SSTableFiles {
   }
 
   /**
-   * Derives the checksum seed that ties a table to its event files. The seed covers the first token of each file, because a peer with a
-   * different segment size stores events at different offsets. It covers the table's last event, because a backup may hold other events.
+   * Derives the checksum seed that ties a table to its event files. The seed includes the first token of each file, because offsets differ
+   * in files from a peer with a different segment size. It also includes the table's last event, because a backup may hold different
+   * events.
    */
   #seed({ firstToken, nextToken }: SSTableRange, lastCrc: number): number {
     const inputs = [FORMAT, firstToken, nextToken, lastCrc]

@@ -30,7 +30,7 @@ export class SSTableWriter {
     }
   }
 
-  /** Merges tables into this one. They must cover consecutive token ranges, so that concatenating a term's postings keeps them sorted. */
+  /** Merges tables into this one. Their token ranges must be consecutive, because the postings of each term are simply concatenated. */
   async addMerged(tables: readonly SSTable[]): Promise<void> {
     this.#filter = TermBloomFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
     const iterators = tables.map(table => new EntryIterator(table.leaves()))

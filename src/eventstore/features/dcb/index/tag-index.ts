@@ -41,11 +41,11 @@ export interface TagIndexStats {
 }
 
 /**
- * The tag index: an LSM tree that maps each event name and tag, as originally stored, to a posting list. New events go into a memtable,
- * full memtables are flushed to SSTables, and SSTables of the same level are compacted.
+ * The tag index: an LSM tree that maps each event name and tag to a posting list. Later tag changes are not indexed. New events go into a
+ * memtable, full memtables are flushed to SSTables, and SSTables of the same level are compacted.
  *
- * The index covers a gapless prefix of the events, but may lag after a restart, a state transfer or corruption, and while the disk is full.
- * It then catches up in the background while searches scan the unindexed events, so results never depend on its progress.
+ * The index covers a gapless prefix of the events. It may lag after a restart, a state transfer or corruption, and while the disk is full.
+ * It then catches up in the background. Meanwhile, searches scan the unindexed events, so results never depend on the index's progress.
  */
 export class TagIndex {
   /** The indexed names of events below this token may be stale (see `index-versions.ts`). */
@@ -55,7 +55,7 @@ export class TagIndex {
   #immutable: Memtable[] = []
   #active: Memtable
   #obsolete: SSTable[] = []
-  /** The next token as of the last checkpoint. Only tables before this token are compacted, because a restart deletes later tables. */
+  /** The head at the last checkpoint. Only tables before this token are compacted, because later tables are deleted on restart. */
   #durableToken: number
   #isOpen = false
   readonly #files: SSTableFiles
@@ -219,7 +219,7 @@ export class TagIndex {
       : undefined
   }
 
-  /** Indexes one batch plus as many events as were appended during the last pause, so that the lag shrinks under any load. */
+  /** Indexes one batch, plus as many events as were appended during the last pause. The lag therefore shrinks even under heavy load. */
   async #catchUp(): Promise<void> {
     const goal = Math.max(0, this.#unindexed - EVENTS_PER_STEP)
     if (this.#catchUpSlicer.spend((this.#unindexed - goal) * WorkCost.event))

@@ -4,7 +4,7 @@ import { bloomHashes, hasAllBits, setBits } from '../../../core/index/bloom-filt
 import type { Term } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
-/** Maximum filter size, since the filters of all open tables stay in memory. A table with more terms than filter bytes has no filter. */
+/** Maximum size of a filter, since every open table keeps its filter in memory. A table with more terms than this gets no filter. */
 const BYTES_MAX = 1024 * 1024
 /** On disk, the filter follows the last block: `u32 checksum, u32 length`, then the bits. */
 const HEADER_BYTES = 8

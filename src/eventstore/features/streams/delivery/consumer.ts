@@ -6,7 +6,7 @@ import type { ProgressWriter } from './progress-writer.js'
 export interface ConsumerSink {
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
-  /** Returns whether an event of this size can be sent now. If not, the event must wait for `resume` or for a `send` that returns true. */
+  /** Returns whether an event of this size can be sent now. If not, wait until `resume` is called or a `send` returns true. */
   hasCapacityFor(bytes: number): boolean
   /** Closes the call with an error, or with OK if `error` is undefined. */
   end(error?: unknown): void
@@ -22,13 +22,13 @@ interface JoinedStream {
   remove(consumer: Consumer, how: 'finished' | 'lost'): void
 }
 
-/** A lease that expired before its client released it. `timer` delays an acknowledgement that may belong to this expired lease. */
+/** A lease that expired before its client released it. `timer` is set while a possibly stale acknowledgement is being delayed. */
 interface ExpiredLease {
   readonly overdue: Lease
   timer?: Timer
 }
 
-/** The Java connector acknowledges this special position when it has finished processing a closed segment. */
+/** A sentinel position. The Java connector sends it as an acknowledgement when it has finished processing a closed segment. */
 const PENDING_WORK_DONE = -45
 const AMBIGUOUS_ACK_DELAY_MS = 1000
 const TEXT_BYTES_MAX = 1000
@@ -61,7 +61,7 @@ export class Consumer implements LeaseHolder {
   acknowledge(segment: number, position: number): void {
     const lease = this.#leaseOf(segment)
     if (position === PENDING_WORK_DONE) {
-      // The client sends this signal once per lease. It ends either a lease that is being revoked or an expired lease, never both.
+      // The client sends this signal once per lease, so it applies either to a lease that is being revoked or to an expired lease.
       if (lease?.revocationTimer === undefined) this.#forgetExpiredLease(segment)
       else this.delivery.release(lease)
     } else if (lease !== undefined && position <= lease.sentToken && !this.#delayIfAmbiguous(lease, position))
@@ -124,9 +124,9 @@ export class Consumer implements LeaseHolder {
   }
 
   /**
-   * Delays an acknowledgement that may be stale, and returns true if it was delayed. Acknowledgements carry no generation, so a slow
-   * handler may acknowledge an event from before a reset after its client has leased the segment again. A stale acknowledgement is
-   * immediately followed by `PENDING_WORK_DONE`, so a delayed acknowledgement is accepted only if that signal does not arrive.
+   * Delays an acknowledgement that may be stale, and returns true if it did so. After a reset, a client may lease the same segment again
+   * while a slow handler is still processing an old event. The acknowledgement of that event looks current, because it carries no
+   * generation. However, `PENDING_WORK_DONE` follows it immediately, so it is accepted only if that signal does not arrive.
    */
   #delayIfAmbiguous(lease: Lease, position: number): boolean {
     const expired = this.#expiredLeases.get(lease.segment)
@@ -151,7 +151,7 @@ export class Consumer implements LeaseHolder {
   }
 }
 
-/** Truncates by copying, because a slice would keep the whole string in memory. */
+/** Returns a truncated copy of the text. A slice would keep the whole string in memory. */
 function truncate(text: string): string {
   return Buffer.from(text.slice(0, TEXT_BYTES_MAX)).toString('utf8', 0, TEXT_BYTES_MAX)
 }

@@ -7,8 +7,8 @@ import type { Consumer, ConsumerSink } from './consumer.js'
 import { StreamDelivery, type StreamDeliveryDeps } from './stream-delivery.js'
 
 /**
- * Tracks the streams of a context that have clients. This state is not replicated: it is discarded when leadership ends, and clients
- * reconnect.
+ * Tracks which of a context's streams have clients. This state is not replicated. When the node loses leadership, the state is discarded
+ * and the clients reconnect.
  */
 export class DeliveryManager implements StreamDeliveryDeps {
   /** Counters since the context was opened on this node. */

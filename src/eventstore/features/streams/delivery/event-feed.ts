@@ -69,8 +69,8 @@ export class EventFeed {
   }
 
   /**
-   * Usually picks the segment that is furthest behind, so that it catches up and can share reads with the other segments. Every fourth
-   * round picks a segment round-robin, so that no segment starves.
+   * Picks the lease to serve next. This is usually the one that is furthest behind, so that it catches up and can share reads with the
+   * others. Every fourth pick is round-robin, so that no segment starves.
    */
   #choose(): Lease | undefined {
     const lastToken = this.deps.store.lastToken()
@@ -96,7 +96,7 @@ export class EventFeed {
     this.wake()
   }
 
-  /** Queues a send for a later round. Many streams may have read the same large event, and must not all send it in one event loop tick. */
+  /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */
   #queueSend(send: () => void): Promise<void> {
     return new Promise((resolve, reject) =>
       this.deps.store.options.tail.scheduler.add(() => {

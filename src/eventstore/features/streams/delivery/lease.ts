@@ -22,7 +22,7 @@ export class Lease {
   acknowledgedToken: number
   /** The highest position that has been passed to the progress writer. */
   reportedToken: number
-  /** Set once the lease is being revoked and no more events are sent. The timer ends the lease unless the client releases it first. */
+  /** Set while the lease is being revoked, during which no events are sent. Ends the lease if the client does not release it in time. */
   revocationTimer: Timer | undefined
 
   constructor(
@@ -41,7 +41,7 @@ export class Lease {
     return this.permits > 0 && this.revocationTimer === undefined && !this.consumer.isBlocked
   }
 
-  /** The token up to which (inclusive) all of the segment's events have been processed. */
+  /** All of the segment's events up to and including this token have been processed. */
   get passedToken(): number {
     return this.acknowledgedToken < this.sentToken ? this.acknowledgedToken : this.nextToken - 1
   }

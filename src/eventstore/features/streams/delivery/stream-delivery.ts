@@ -27,7 +27,7 @@ export class StreamDelivery {
   #owners: (Consumer | undefined)[] = []
   #feed: EventFeed
   #initialDelay: Timer | undefined
-  /** Set during shutdown. Called once all leases have been released. */
+  /** A callback that is set during shutdown and called when all leases have been released. */
   #onAllReleased: (() => void) | undefined
   #isReconcilePending = false
   #isEnded = false
@@ -114,7 +114,7 @@ export class StreamDelivery {
     })
   }
 
-  /** Closes all calls, either with an error, which makes clients reconnect, or with OK. */
+  /** Closes all calls. If `error` is given, the clients reconnect. Otherwise the calls complete with OK. */
   end(error?: ServerError): void {
     this.#isEnded = true
     this.deps.forget(this.id)
