@@ -43,8 +43,8 @@ export class ContextDirectories {
   }
 
   /**
-   * Like `resolve`, but also describes the contents. `hasOtherFiles` is set if the directory holds anything other than segments and a
-   * label. Other files are rare, so startup can usually skip the checks for leftover files.
+   * Like `resolve`, but also describes the contents. `hasOtherFiles` is set if the directory holds anything other than segments and the
+   * replica label. It is rarely set, so startup can usually skip the checks for leftover files.
    */
   async inspect(
     name: string
@@ -58,7 +58,7 @@ export class ContextDirectories {
       hasOtherFiles: !names.every(file => this.#isSegment(file) || file === LABEL_FILE)
     })
     const names = await fs.list(own)
-    // A label proves that a replica was created here, so the fallback directory is not in use. This saves one stat per context.
+    // A replica label proves that this directory is the one in use. Skipping the fallback directory saves one stat per context.
     if (names.includes(LABEL_FILE)) return found(own, names)
     if (await fs.exists(other)) return found(other, await fs.list(other))
     return (await this.#isAvailable(own, names)) ? found(own, names) : found(other, [])
@@ -74,8 +74,8 @@ export class ContextDirectories {
   }
 
   /**
-   * Reads the labels of the directories whose names pass `filter`. `isPreserved` is set if a directory holds a preserved store. On an I/O
-   * error, calls `onUnreadable` with the name of the directory, or rejects if that callback is absent.
+   * Reads the replica label of each directory whose name passes `filter`. `isPreserved` is set if the directory holds a preserved store.
+   * I/O errors are passed to `onUnreadable` with the directory name. Without that callback, an I/O error rejects the promise.
    */
   async readLabels(
     filter: (name: string) => boolean = () => true,
@@ -98,7 +98,7 @@ export class ContextDirectories {
     return labels
   }
 
-  /** Returns the directory in which a store that was restored from a backup waits until its context is created. */
+  /** Returns the directory into which a context's backup is restored. The files stay there until the context is created. */
   restoreTarget(context: string): string {
     return join(this.options.directory, `${context}.from.backup`)
   }
@@ -107,7 +107,7 @@ export class ContextDirectories {
     return (await this.options.fs.list(path)).some(name => this.#isSegment(name))
   }
 
-  /** A directory that holds events is always available, because older releases put contexts in directories that also had other uses. */
+  /** A directory that holds events is always available to its context, because older releases let contexts use shared directories. */
   async #isAvailable(path: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
     const isOfReplica = (name: string) =>

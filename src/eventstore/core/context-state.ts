@@ -17,8 +17,8 @@ import { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint, SavedFeatures } from './state-schema.js'
 
 /**
- * The replicated state of one context: its events and their index, its keys, and the state of each feature. It changes only in `apply`,
- * which is deterministic, so every member of a replication group returns the same results and has the same files.
+ * The replicated state of one context: its events and their index, its keys, and the state of each feature. The state changes only in
+ * `apply`, which is deterministic. Every member of a replication group therefore returns the same results and has the same files.
  */
 export class ContextState implements StateServices {
   readonly keySpace: number
@@ -71,7 +71,7 @@ export class ContextState implements StateServices {
     const context = new ContextState(options, features, events, manifest)
     try {
       await manifest.update(context.segments).catch((error: unknown) => {
-        // If the disk is full, the manifest entries are written by the next startup, repair or transformation.
+        // A full disk is tolerated. The next startup, repair or transformation will write the missing manifest entries.
         if (!(error instanceof StorageFullError)) throw error
       })
       await context.#openFeatures(features.savedFeatures(checkpoint))

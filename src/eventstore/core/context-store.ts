@@ -70,7 +70,7 @@ export class ContextStore implements ApiServices {
     return this.options.limits
   }
 
-  /** A description of the corruption that a read or a scrub has found, if any. Only reads that need the corrupt data fail. */
+  /** Describes any corruption that a read or a scrub has found. Reads that do not touch the corrupt data still succeed. */
   get corruption(): string | undefined {
     const [corrupt] = this.state.segments.integrity.corrupt
     return corrupt === undefined
@@ -139,7 +139,7 @@ export class ContextStore implements ApiServices {
     void this.outOfRangeReaders.check(tracker, start)
     if (this.#state.isBeingReplaced) tracker.hold()
     else if (start < this.state.segments.nextToken) void this.#startWhenCurrent(tracker)
-    // The client opened its call before `endStreams`, but the call's first request has only just arrived.
+    // The client may have opened the call before `endStreams` and sent its first request afterwards. Such a stream must end too.
     if (this.streamsEnded.aborted) tracker.close()
     return tracker
   }
@@ -219,7 +219,7 @@ export class ContextStore implements ApiServices {
     if (!this.#state.isBeingReplaced) tracker.release()
   }
 
-  /** Converts a read error for the client. Corruption that is not queued for repair is also shown in the node's health until a restart. */
+  /** Converts a read error for the client. If corruption has no queued repair, the node's health reports it until the next restart. */
   #readFailed(error: unknown): unknown {
     if (error instanceof StorageCorruptionError && this.corruption === undefined)
       this.#corruption = error.message

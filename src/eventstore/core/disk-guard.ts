@@ -34,7 +34,7 @@ export class DiskGuard {
     this.#timer?.cancel()
   }
 
-  /** Checks the free space. Concurrent calls share one check, because each check blocks a thread while a network disk is unresponsive. */
+  /** Checks the free space. Concurrent calls share one check, because on an unresponsive network disk every check would block a thread. */
   check(): Promise<void> {
     return this.#checking.run(() => this.#check())
   }

@@ -4,8 +4,8 @@ const FORMAT = 1
 export const ENTRY_HEADER_BYTES = 12
 
 /**
- * The header of every log entry for a context: `u8 kind, u8 format, u32 context, u48 storedAtMs`. The feature that owns the kind defines
- * the body. Entries do not contain the tokens of their events, because `apply` assigns them.
+ * The header of every log entry for a context: `u8 kind, u8 format, u32 context, u48 storedAtMs`. Each kind belongs to one feature, which
+ * defines the format of the body. Entries do not contain the tokens of their events, because `apply` assigns the tokens.
  */
 export interface EntryHeader {
   readonly kind: number

@@ -16,11 +16,11 @@ export interface CoreOptions {
   readonly suffix: string
   readonly segmentBytesMax: number
   readonly tailBytesMax: number
-  /** Extent size, in bytes. Only tests set it, because they write little data. It must not change once a context has data. */
+  /** Extent size, in bytes. Tests lower it so that a little data fills several extents. It must not change once a context has data. */
   readonly extentBytes?: number
   readonly readCacheBytesMax: number
   readonly index?: IndexMemoryOptions
-  /** Number of applied but unwritten bytes above which the apply loop waits for the disk. */
+  /** The apply loop waits for the disk when more than this many applied bytes have not been written yet. */
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
   readonly tracker: TrackerOptions
@@ -53,7 +53,6 @@ export interface SharedDirectories {
   readonly journal?: string
 }
 
-/** The external dependencies of the event store. */
 export interface EventStoreDeps {
   readonly fs: FileSystem
   readonly store: KeyValueStore
@@ -82,7 +81,7 @@ export interface ContextDefinition {
   readonly dcb?: boolean
   /** The members of the context's group. Required if this node has neither a log nor a checkpoint for the group yet. */
   readonly membership?: Membership
-  /** Overrides the checkpoint's log position, for a new member. Events beyond the checkpoint are truncated, so peers must have them. */
+  /** For a new member, replaces the checkpoint's log position. Peers must have all later events, because they are truncated here. */
   readonly resumeAt?: GroupPosition
 }
 
@@ -100,8 +99,8 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition
   readonly readOffloaded?: OffloadedReader | undefined
   readonly tail: TailNotifier
   /**
-   * Called when a received state is corrupt, and after any I/O error in the context's directory, even while the context is opening or
-   * closing. The context must then be closed, and may be reopened.
+   * Called when a state received from a peer is corrupt, and after any I/O error in the context's directory. It may also be called while
+   * the context is opening or closing. The context must then be closed, and may be reopened.
    */
   readonly onStorageFailure: (error: unknown) => void
 }

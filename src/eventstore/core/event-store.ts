@@ -49,7 +49,7 @@ import { hasKeys, KeySpacePurger } from './state/purge.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { UnavailableContexts } from './unavailable-contexts.js'
 
-/** The node-wide memory budget for the newest events of all contexts, as a multiple of the per-context limit `tailBytesMax`. */
+/** All contexts share one memory budget for their newest events. It is this many times the per-context limit `tailBytesMax`. */
 const FULL_TAILS_MAX = 16
 
 /** Opens, closes and looks up the contexts that store events on this node. */
@@ -157,9 +157,9 @@ export class EventStore {
   }
 
   /**
-   * Opens a context and replays its log. If the context is corrupt, or the caller passes `corruption`, the context rejects all calls with
-   * that reason. Other contexts are unaffected. After an I/O error, a context is served again only once its events since the last
-   * checkpoint have been rewritten from the log and fsynced.
+   * Opens a context and replays its log. If the context is corrupt, or the caller passes `corruption`, all calls to the context fail with a
+   * description of the corruption. Other contexts are unaffected. After an I/O error, the events since the last checkpoint are rewritten
+   * from the log and fsynced before the context is served again.
    */
   async openContext(definition: ContextDefinition, corruption?: string): Promise<void> {
     assert(
@@ -189,7 +189,7 @@ export class EventStore {
     }
   }
 
-  /** Returns whether an I/O error has stopped the context and it has not been reopened successfully since. */
+  /** Returns whether the context was stopped by an I/O error and has not been reopened successfully since. */
   hasFailed(context: ContextName): boolean {
     return this.unavailable.is('failed', context)
   }
@@ -219,7 +219,7 @@ export class EventStore {
     await store.read(state => state.contextConverted())
   }
 
-  /** Writes a checkpoint, and returns its log index if the context has no events or keys as of that index. Otherwise returns undefined. */
+  /** Writes a checkpoint and returns its log index, provided that the context is empty at that index (no events and no keys). */
   async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
     const { group, contextId } = definition
     await this.checkpointer.advanceTo(group, this.deps.sequencer.applied(group).index)
@@ -245,8 +245,8 @@ export class EventStore {
   }
 
   /**
-   * Keeps the latest checkpoint of these contexts readable until the result is closed. Must run inside `Checkpointer.runExclusive`. A
-   * context that is closed, corrupt or not ready on this node is skipped and reported to `onSkipped`.
+   * Pins the latest checkpoint of each context, which stays readable until the returned `PinnedState` is closed. Must run inside
+   * `Checkpointer.runExclusive`. A context that is closed, corrupt or not ready on this node is skipped and reported to `onSkipped`.
    */
   pin(
     definitions: readonly ContextDefinition[],
@@ -401,8 +401,8 @@ export class EventStore {
   }
 
   /**
-   * Records a failed open. A context that had an I/O error stays marked as failed rather than corrupt, unless a repair has been scheduled.
-   * Its files may be missing only temporarily, while the volume is being remounted.
+   * Records why a context failed to open. After an earlier I/O error, apparent corruption may only mean that the volume is being remounted.
+   * The context therefore stays marked as failed rather than corrupt, unless a repair has been scheduled.
    */
   async #handleOpenFailure(definition: ContextDefinition, error: unknown): Promise<void> {
     let isRepairable = false

@@ -23,8 +23,8 @@ type ApiProviders<Deps> = {
 }
 
 /**
- * Supplies a provider for each dependency of a feature: the value itself for `options`, and another feature for everything else. The
- * feature's state receives the provider's state, and its API receives the provider's API. The compiler checks both.
+ * Binds each dependency of a feature to a provider. The provider of `options` is a plain value, and every other provider is a feature. The
+ * dependent feature's state receives the provider's state, and its API receives the provider's API. The compiler checks both.
  */
 export function wireFeature<State extends FeatureState<Saved>, Api, Saved, StateDeps, ApiDeps>(
   feature: Feature<State, Api, Saved, StateDeps, ApiDeps>,
@@ -102,7 +102,7 @@ export class FeatureSet implements StateSchema {
   }
 }
 
-/** Holds one instance (a state or an API) for each feature of a context. An added instance is injected into its dependent features. */
+/** Holds one instance (a state or an API) for each feature of a context. Adding an instance injects it into the features that need it. */
 export class FeatureInstances<T> {
   // Keyed by name, because a plugin outside the bundle has its own copy of each feature object.
   readonly #byName = new Map<string, T>()

@@ -22,11 +22,11 @@ import type { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint } from './state-schema.js'
 
 /**
- * One feature of the event store (ADR 11). Every context has every feature that `assemble.ts` lists, as two objects: a `State`, which is
- * replicated and is replaced by a state transfer, and an `Api`, which lives as long as the context is open.
+ * One feature of the event store (ADR 11). Every context has all the features listed in `assemble.ts`. A feature consists of two objects
+ * per context. Its `State` is replicated, and a state transfer replaces it. Its `Api` lives as long as the context is open.
  *
- * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateDeps` and `ApiDeps` declare what the two objects
- * require from the states and APIs of other features, plus their `options`; see `wireFeature`.
+ * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateDeps` and `ApiDeps` declare the dependencies of the
+ * two objects: their `options`, and the states or APIs of other features. See `wireFeature`.
  */
 export interface Feature<
   State = FeatureState<unknown>,
@@ -39,13 +39,13 @@ export interface Feature<
   readonly name: string
   /** The first byte of each kind of log entry that the feature owns. No other feature may use these values. */
   readonly entryKinds: Readonly<Record<string, number>>
-  /** The first byte of each kind of key that the feature stores in the overlay. Checkpoints, transfers and removals cover these keys. */
+  /** The first byte of each kind of key that the feature stores in the overlay. The core checkpoints, transfers and removes such keys. */
   readonly keyKinds?: Readonly<Record<string, number>>
   /** The subset of `keyKinds` whose values contain events. These keys are compacted when old event content is erased. */
   readonly eventKeyKinds?: readonly number[]
   /** The highest feature version that this feature's log entries require. Defaults to 1. */
   readonly featureVersion?: number
-  /** The minimum transfer manifest format that can carry the saved value. Releases limited to older formats reject the transfer. */
+  /** The oldest transfer manifest format that supports the saved value. A release that reads only older formats rejects the transfer. */
   readonly manifestFormat?: number
   /** The default saved value, for a new context or a checkpoint that predates the feature. */
   readonly initial?: Saved
@@ -59,16 +59,14 @@ export interface Feature<
   removeFiles?(location: SegmentDirectory): Promise<void>
   /** Returns the token before which events are deleted. Only for features that delete events. */
   firstToken?(saved: Saved): number
-  /**
-   * Returns the saved value for a context whose state is lost and whose files start at `firstToken`. Only for features that delete events.
-   */
+  /** Rebuilds the saved value after the state was lost. The event files start at `firstToken`. Only for features that delete events. */
   recoverDeleted?(firstToken: number): Saved
   /**
-   * Starts recovering entries that the log has lost, or resolves with undefined if there is nothing to recover. Only for features whose
-   * entries both store events and make other changes.
+   * Starts recovering entries that the log has lost, or resolves with undefined if there is nothing to recover. A feature needs this only
+   * if its entries have other effects besides storing events.
    */
   recover?(lost: LostEntries, saved: Saved): Promise<FeatureRecovery<Saved> | undefined>
-  /** Returns a log entry that only stores this transaction. Recovery uses it for unclaimed transactions, so one feature must provide it. */
+  /** Builds a plain append entry for a lost transaction that no feature claims during recovery. One feature must implement this. */
   restoreTransaction?(record: TransactionRecord): RestoredEntry
 }
 
@@ -97,13 +95,13 @@ export interface FeatureState<Saved = undefined> {
   eventsLost?(fromToken: number): Promise<void>
   /** Called when `options.dcb` has become true. May be called more than once. */
   contextConverted?(): Promise<void>
-  /** Called once a checkpoint is durable. Files that were needed only by earlier checkpoints can then be deleted. */
+  /** Called once a checkpoint is durable. The feature may then delete files that only earlier checkpoints refer to. */
   checkpointed?(checkpoint: ContextCheckpoint): void
   /** Verifies and repairs the feature's own files during a scrub. */
   verifyFiles?(throttle: BeforeReadHook): Promise<void>
   /** Whether the feature still has to rewrite segment files of this replica. Only for features that modify events. */
   readonly isRewritingSegments?: boolean
-  /** Returns the first token whose timestamp may have been moved forward to `instantMs` or later. Only for features that modify events. */
+  /** Returns the first token whose timestamp may have been changed to `instantMs` or later. Only for features that modify events. */
   firstPostdated?(instantMs: number): number | undefined
   /** Starts the background work that every member does on its own disk. Called once the context is running and included in checkpoints. */
   startWork?(services: BackgroundServices): void
@@ -147,14 +145,15 @@ export interface ApiServices {
   /** Returns the header for a new entry, stamped with the current time. */
   header(kind: number): EntryHeader
   /**
-   * Proposes an entry, and resolves with the result of `apply` once it is durable and applied here. Fails with AXONIQ-9100 on a full disk.
+   * Proposes an entry, and resolves with the result of `apply` once the entry is durable and this node has applied it. Rejects with
+   * AXONIQ-9100 if the disk is full.
    */
   propose(entry: Buffer): Promise<unknown>
   /** Waits up to 5 s for the group to adopt a feature version, then rejects with AXONIQ-2311. The error message starts with `subject`. */
   requireFeatureVersion(version: number, subject: string): Promise<void>
   /**
-   * The read barrier. Resolves once this node has applied everything that any node acknowledged before the call, which makes the next read
-   * linearizable. A backup node without a leader skips the barrier and reads from its own replica.
+   * The read barrier. Resolves once this node has applied every write that was acknowledged, by any node, before the call. The next read is
+   * then linearizable. A backup node without a leader skips the barrier and reads from its own replica.
    */
   caughtUp(): Promise<void> | undefined
   firstToken(): number
@@ -164,13 +163,13 @@ export interface ApiServices {
   currentLastToken(): Promise<number>
   /** Returns `StateServices.tokenAt` after a read barrier (EventStore.GetTokenAt). */
   tokenAt(instantMs: number): Promise<number>
-  /** Creates a time slicer for one long search, which shares CPU time with the context's other searches. */
+  /** Creates a time slicer for one long search. All searches of a context share CPU time through their slicers. */
   createTimeSlicer(caller: Cancellable): TimeSlicer
   /** Registers an open stream as a reader of the context. Call the returned function to unregister it. */
   addReader(reader: EventReader, fromToken: number): () => void
 }
 
-/** The services that a feature's state uses for the background work that every member does on its own disk. */
+/** The services that the core provides for a feature's background work (see `FeatureState.startWork`). */
 export interface BackgroundServices {
   readonly store: ApiServices
   readonly checkpointer: Checkpointer
@@ -200,7 +199,7 @@ export interface AppendResult {
   readonly count: number
 }
 
-/** The input to recovery when the log has lost entries whose events are still in the event files (docs/reference/start-up-checks.md). */
+/** The input for recovering lost log entries from the events that they left in the event files (docs/reference/start-up-checks.md). */
 export interface LostEntries {
   readonly keySpace: number
   /** The keys as of the checkpoint. Changes are persisted only after `FeatureRecovery.finish`. */

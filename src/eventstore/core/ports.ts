@@ -11,7 +11,7 @@ export interface RecoveredLog {
   lastTerm(group: number): number
   /** Yields the state machine entries from `from` to `to`, inclusive. Entries that only Raft uses are skipped. */
   entries(group: number, from: number, to: number): AsyncIterable<CommittedEntry>
-  /** Returns whether this node is the group's only member as of `position`. If so, no peer relies on entries that the log has lost. */
+  /** Returns whether this node is the group's only member as of `position`. If so, no peer can depend on entries lost from this log. */
   isSingleMember(position: GroupPosition): boolean
   /** Allows a new log to be created for a group id whose previous log was removed. `Sequencer.start` also does this. */
   reuse?(group: number): Promise<void>
@@ -43,8 +43,8 @@ export interface Sequencer {
   /** Returns whether a new group's bootstrap entries are reported as applied, but have not been written to disk yet. */
   isBootstrapPending?(group: number): boolean
   /**
-   * Resolves once this node has applied everything that any node acknowledged before the call. Rejects if no quorum confirms the read
-   * index, even on the leader. Absent in single-node implementations.
+   * Resolves once this node has applied every write that was acknowledged, by any node, before the call. Even on the leader, it rejects if
+   * no quorum confirms the read index. Absent in single-node implementations.
    */
   readBarrier?(group: number): Promise<void>
   /** Returns the name of the group's leader, as far as this node knows. */

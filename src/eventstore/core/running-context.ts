@@ -51,7 +51,7 @@ export class RunningContext implements StateMachine {
   /** Whether the next entry is blocked on a corrupt event that was not repaired in time. */
   #awaitsRepair = false
   #leaderWork: readonly LeaderTask[] = []
-  /** The last log index that is already included in a state received from a peer. */
+  /** The log index of the last state received from a peer. The effects of all entries up to this index are already in that state. */
   #containedIndex = 0
   #purging: Promise<void> = Promise.resolve()
 
@@ -161,7 +161,7 @@ export class RunningContext implements StateMachine {
     } catch (error) {
       this.#participant.hold()
       replaced(old)
-      // Reopening the context completes the install once there is space, and triggers the repair of corrupt files.
+      // Have the context reopened. That completes the install once there is free space, and triggers the repair of corrupt files.
       if ([StorageCorruptionError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
         this.state.options.onStorageFailure(error)
       else this.state.options.onFatal(error)
@@ -285,9 +285,9 @@ export class RunningContext implements StateMachine {
 }
 
 /**
- * Persists the membership before this node participates in the group. The log does not contain the membership if it is empty, or if it ends
- * before this member was added. Without this step, a node that crashed would assume that it had bootstrapped the group, become leader, and
- * replicate its empty state to all other members.
+ * Persists the membership before this node participates in the group. The log may not contain the membership, because the log may be empty
+ * or may end before this member was added. Without this step, a node that crashed would assume that it had bootstrapped the group. It would
+ * then become leader and replicate its empty state to all other members.
  */
 async function persistMembership(
   { definition, checkpointer }: RunningContextOptions,

@@ -3,7 +3,7 @@ import type { SegmentCheckpoint, SegmentDirectory } from '../../storage/index.js
 /** The values that the features have saved in a checkpoint or a transfer manifest, keyed by feature name. */
 export type SavedFeatures = Readonly<Record<string, unknown>>
 
-/** A context's checkpoint payload without the fields that are meaningful only on the node that wrote it. */
+/** A context's checkpoint payload, without the node-local fields. */
 export interface PortableCheckpoint extends SavedFeatures {
   readonly segments: SegmentCheckpoint
 }
@@ -39,7 +39,7 @@ export interface StateSchema {
   savedFeatures(from: SavedFeatures | undefined): SavedFeatures
   /** Returns the first retained token as of a checkpoint. Earlier events have been deleted. */
   firstToken(checkpoint: SavedFeatures | undefined): number
-  /** Returns the minimum transfer manifest format that can carry a checkpoint's values, or 0 if any format can. */
+  /** Returns the oldest transfer manifest format that supports a checkpoint's values, or 0 if all formats do. */
   manifestFormat(checkpoint: SavedFeatures): number
   /** Deletes the files that features have derived from the event files in a directory. */
   removeFiles(location: SegmentDirectory): Promise<void>

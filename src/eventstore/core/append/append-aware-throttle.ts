@@ -2,7 +2,7 @@ import { type Clock, Throttle } from '../../../kernel/index.js'
 
 /** Limits the throttled work to 20% of the elapsed time. */
 const PAUSE_MS_PER_WORKED_MS = 4
-/** Maximum pause. On a busy node, a slow step has mostly been waiting, not working, and longer pauses would starve the work. */
+/** Caps each pause. On a busy node, a step is usually slow because it was waiting, so a proportional pause would starve the work. */
 const PAUSE_MS_MAX = 20
 const RECENT_APPEND_MS = 100
 
@@ -13,8 +13,8 @@ export interface ThrottledContext {
 }
 
 /**
- * Creates a throttle whose cost is measured in milliseconds of work. While the context is receiving appends, the work is limited to 20% of
- * the time, so that most appends are not delayed. Otherwise the work runs at full speed.
+ * Creates a throttle for background work, whose cost is measured in milliseconds. While the context is receiving appends, the work may use
+ * only 20% of the time, which leaves most appends undelayed. Otherwise the work runs at full speed.
  */
 export function appendAwareThrottle(context: ThrottledContext, signal?: AbortSignal): Throttle {
   const { clock } = context.options

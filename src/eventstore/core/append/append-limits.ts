@@ -33,7 +33,6 @@ export function checkTransactionSize(
   return undefined
 }
 
-/** Runs `checkAggregate` on each aggregate in a transaction, and returns the first error. */
 export function checkAggregates(scan: TransactionScan): ServerError | undefined {
   for (const [aggregateId, range] of scan.ranges) {
     const problem = checkAggregate(aggregateId, range.first)
@@ -64,7 +63,7 @@ export function checkAggregate(aggregateId: string, sequenceNumber: number): Ser
   return undefined
 }
 
-/** Returns whether an aggregate id is short enough to fit in a key. An aggregate with a longer id cannot have been stored. */
+/** Returns whether an aggregate id is short enough to fit in a key. Appends reject longer ids, so no stored aggregate has one. */
 export function isValidAggregateId(aggregateId: string): boolean {
   return checkAggregate(aggregateId, 0) === undefined
 }

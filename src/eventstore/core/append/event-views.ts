@@ -12,8 +12,8 @@ import { isClassic, isTagged, withoutMarker, withoutTags } from './stored-event.
 const SEQUENCE_TAG = 24
 
 /**
- * Converts a stored event of any form to an `Event` of event.proto. An event that was stored by a DCB context gets its token as its
- * sequence number. Later tag changes are ignored, so an event always belongs to the same aggregate.
+ * Converts a stored event of any form to an `Event` of event.proto. In a DCB context, the event's token serves as its sequence number. Tag
+ * changes made after the append are ignored, so an event always belongs to the same aggregate.
  */
 export function asClassicEvent(stored: Buffer, token: number): Buffer {
   if (isClassic(stored)) return stored
@@ -22,7 +22,7 @@ export function asClassicEvent(stored: Buffer, token: number): Buffer {
   return readAggregateKey(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
 }
 
-/** Like `asClassicEvent`, but assigns the event to `aggregate`. The event may also carry the tags of other aggregates. */
+/** Like `asClassicEvent`, but the caller chooses the aggregate, because an event can be tagged with several aggregates. */
 export function asAggregateEvent(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
   const event = withoutMarker(stored)
   if (isTagged(stored)) return toClassicEvent(event, token, aggregate)

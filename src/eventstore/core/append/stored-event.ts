@@ -10,11 +10,11 @@ import {
 } from '../../../wire/index.js'
 
 /**
- * Marks a *tagged* event: a `TaggedEvent` of dcb.proto. Events are stored in three forms. A *classic* event is a plain `Event` of
- * event.proto. DCB contexts store the other two forms, which start with a marker byte that cannot start a protobuf message.
+ * Events are stored in three forms. A *classic* event is a plain `Event` of event.proto. DCB contexts use the other two forms, which start
+ * with a marker byte that no protobuf message starts with. This marker denotes a *tagged* event: a `TaggedEvent` of dcb.proto.
  */
 const TAGGED = 0
-/** Marks a *positioned* event: an `Event` of event.proto from the aggregate API. Readers see its token as its sequence number. */
+/** Marks a *positioned* event: an `Event` of event.proto from the aggregate API. Its token serves as its sequence number. */
 const POSITIONED = 1
 /** The field number and protobuf tag of `TaggedEvent.event`, and the protobuf tag of `Event.timestamp` (dcb.proto). */
 const EVENT_FIELD = 1
@@ -37,7 +37,6 @@ export function isPositioned(stored: Buffer): boolean {
   return stored[0] === POSITIONED
 }
 
-/** Returns the stored form of an encoded `TaggedEvent`. */
 export function encodeTagged(taggedEvent: Buffer): Buffer {
   return withMarker(TAGGED, taggedEvent)
 }
@@ -52,7 +51,7 @@ export function withoutMarker(stored: Buffer): Buffer {
   return isClassic(stored) ? stored : stored.subarray(1)
 }
 
-/** Returns the stored form of an `Event` of dcb.proto that has no tags. */
+/** Converts an `Event` of dcb.proto to the stored form, with an empty set of tags. */
 export function encodeUntagged(event: Buffer): Buffer {
   return encodeTagged(wrapMessage(EVENT_FIELD, event))
 }

@@ -11,7 +11,7 @@ export interface SequenceRange {
 /** The event fields that are needed to validate and index a transaction. They are derived from the event bytes alone. */
 export interface TransactionScan {
   readonly count: number
-  /** The aggregate of each event, or undefined for an event without an aggregate type, which is neither validated nor indexed. */
+  /** The aggregate id of each event, or undefined if the event has no aggregate type. Such events are neither validated nor indexed. */
   readonly aggregateIds: readonly (string | undefined)[]
   readonly sequenceNumbers: readonly number[]
   readonly timestampsMs: readonly number[]

@@ -13,7 +13,7 @@ export interface PinnedContext {
   readonly keySpace: number
   /** The sealed segments in token order, followed by the active segment. */
   readonly segments: readonly PinnedSegment[]
-  /** Stops retention from removing the files until the returned function is called. Call it in the same event loop tick as `pin`. */
+  /** Prevents retention from deleting the files, and returns a function that releases them. Must be called in the same tick as `pin`. */
   readonly hold: () => () => void
 }
 

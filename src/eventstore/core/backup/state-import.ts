@@ -30,7 +30,7 @@ export class StateImport {
     return SegmentManifest.create(this.store, firstKeySpace(contextId), sealed)
   }
 
-  /** Writes the first checkpoint, given the state of each group. The event files that it refers to must already be fsynced. */
+  /** Writes the first checkpoint from the state of each group. The caller must first fsync the event files that those states refer to. */
   finish(groups: ReadonlyMap<number, GroupCheckpoint>): Promise<void> {
     const batch = this.store.batch()
     this.#chain.append(batch, encodeCheckpoints(groups))

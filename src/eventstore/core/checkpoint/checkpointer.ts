@@ -39,7 +39,7 @@ export interface GroupCheckpoint {
   readonly payload: unknown
 }
 
-/** A group checkpoint that the caller supplies directly, rather than one that is captured from a running participant. */
+/** A group checkpoint that is passed to `replace` or `put`, instead of being captured from a running participant. */
 interface Replacement {
   readonly group: number
   readonly checkpoint: GroupCheckpoint
@@ -78,9 +78,9 @@ export class Checkpointer {
   #isDiskFull = false
   /** Log bytes that the last run could not release, for example because they belong to a stopped group. */
   #unreleasedBytes = 0
-  /** Prevents a checkpoint from being written while another is being written or pinned for a transfer. */
+  /** Serializes checkpoint writes, and blocks them while a checkpoint is being pinned for a transfer. */
   readonly #mutex = new Mutex()
-  /** Every batch rewrites the checkpoints of all groups, so concurrent replacements share one batch. */
+  /** Combines concurrent replacements into one batch, because every batch has to rewrite the checkpoints of all groups. */
   readonly #replace = batched<Replacement>(this.#mutex, all => this.#replaceAll(all))
 
   constructor(private readonly options: CheckpointerOptions) {}
@@ -152,7 +152,7 @@ export class Checkpointer {
     })
   }
 
-  /** Stops the timer and waits for in-flight work, so that the next `run` starts a new checkpoint instead of joining an older run. */
+  /** Stops the timer and waits for any checkpoint in progress. The next `run` therefore starts a new checkpoint. */
   async stop(): Promise<void> {
     this.#timer?.cancel()
     await Promise.allSettled([this.#mutex.idle(), this.#checkpointing.current])
@@ -177,7 +177,7 @@ export class Checkpointer {
     }
   }
 
-  /** Writes a checkpoint and lets the log discard as much as possible, even entries of idle groups that were retained for catch-up. */
+  /** Writes a checkpoint and lets the log discard as much as possible. This includes the entries that idle groups retain for catch-up. */
   async releaseLog(): Promise<void> {
     await this.run()
     await this.runExclusive(() => {
@@ -194,7 +194,7 @@ export class Checkpointer {
 
   /**
    * Replaces a group's checkpoint with a state received from a peer, in one fsynced batch. The keys of the received state must already be
-   * in the store. They are not read until this batch has been written.
+   * in the store, where they remain unused until this batch has been written.
    */
   async replace(group: number, checkpoint: GroupCheckpoint): Promise<void> {
     let isPresent = false
@@ -296,8 +296,8 @@ export class Checkpointer {
   }
 
   /**
-   * Adds the changes to the batch in short time slices. A full segment produces hundreds of thousands of index entries, and client calls
-   * must not wait for all of them.
+   * Adds the changes to the batch in short time slices. A full segment produces hundreds of thousands of index entries, and adding them all
+   * at once would stall client calls.
    */
   async #collect(cuts: readonly [number, CheckpointCut][], batch: KeyValueBatch): Promise<void> {
     let changes = 0
@@ -333,7 +333,7 @@ async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
   return { synced, full }
 }
 
-/** Caches the JSON of each group checkpoint, because every node checkpoint repeats the unchanged checkpoints of idle groups. */
+/** Caches the JSON of each group checkpoint. Every write includes all groups, and the JSON of an idle group does not change. */
 const encodedCheckpoints = new WeakMap<GroupCheckpoint, string>()
 
 /** Encodes the checkpoints of all groups as the payload of one `CheckpointChain` record. */

@@ -18,7 +18,7 @@ export class ContextParticipant implements CheckpointParticipant {
     this.#lastIndex = restored?.index ?? 0
   }
 
-  /** Excludes the context from checkpoints until `replaced` or `release` is called, because its whole state is about to be replaced. */
+  /** Excludes the context from checkpoints while its whole state is being replaced. Calling `replaced` or `release` includes it again. */
   hold(): void {
     this.#held = true
   }

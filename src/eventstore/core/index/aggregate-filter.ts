@@ -12,8 +12,8 @@ export interface AggregateFilterOptions {
 /**
  * A Bloom filter of a context's aggregate ids, which avoids state store lookups for new aggregates. It is never persisted, because a stored
  * filter could diverge from the index, and a false negative would allow a duplicate sequence number. It is built from the index in the
- * background, and is not used until it is complete. Only contexts that receive new aggregates build a filter, so it costs nothing at
- * startup or while idle.
+ * background, and is not used until it is complete. The build starts only when the context receives new aggregates, so startup and idle
+ * contexts pay nothing.
  */
 export class AggregateFilter {
   #state: 'waiting' | 'building' | 'ready' | 'closed' = 'waiting'

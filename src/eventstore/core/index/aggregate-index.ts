@@ -4,7 +4,7 @@ import { type AggregateRun, ExtentIndex } from './extent-index.js'
 import { StoredIndex, type StoredIndexOptions } from './stored-index.js'
 
 export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilterOptions {
-  /** Maximum number of aggregates whose highest sequence number is cached after being read from the state store. */
+  /** Capacity, in aggregates, of the cache of highest sequence numbers that were read from the state store. */
   readonly cachedAggregatesMax: number
 }
 
@@ -13,9 +13,9 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
 const IDS_PER_SLICE = 500
 
 /**
- * Locates the events of each aggregate, extent by extent. Checkpoints write the index of each completed extent to the state store. The
- * indexes of the active segment also stay in memory if this process built them. Lookups go from newest to oldest: the active extent, older
- * extents in memory, then the state store.
+ * Locates the events of each aggregate, with one index per extent. Checkpoints write the index of each completed extent to the state store.
+ * Indexes that this process built also stay in memory for as long as their segment is active. Lookups go from newest to oldest: the active
+ * extent, older extents in memory, then the state store.
  */
 export class AggregateIndex {
   #active: ExtentIndex
@@ -25,7 +25,7 @@ export class AggregateIndex {
   /** Highest sequence numbers read from the state store, oldest first. Holds only aggregates that are absent from the in-memory indexes. */
   readonly #sequenceCache = new Map<string, number>()
   readonly #clearSequenceCache = () => this.#sequenceCache.clear()
-  /** The highest sequence numbers that the next entry needs. They are pinned until an event is added, even if the caches evict them. */
+  /** The highest sequence numbers that the next entry needs. This map protects them from cache eviction until an event is added. */
   #prepared: ReadonlyMap<string, number> = NOTHING
   #evictions = 0
   readonly #stored: StoredIndex
@@ -144,7 +144,7 @@ export class AggregateIndex {
     this.#evictions++
   }
 
-  /** Returns, oldest first, every run that holds a sequence number of at least `from`. Earlier runs may be included. */
+  /** Returns an aggregate's runs, oldest first. The result covers all sequence numbers from `from` onward, and may include earlier runs. */
   async runs(aggregateId: string, from: number): Promise<AggregateRun[]> {
     const inMemory = this.#memoryRuns(aggregateId)
     const first = inMemory[0]
@@ -155,7 +155,10 @@ export class AggregateIndex {
     return [...stored, ...inMemory]
   }
 
-  /** Holds on to the in-memory indexes, because a checkpoint may evict them after the store scan has already passed their keys. */
+  /**
+   * Yields the ids of all aggregates. The caller captures `inMemory` up front. Otherwise a checkpoint could move an index to the state
+   * store during the scan, and its ids could be missed.
+   */
   async *#listIds(inMemory: ExtentIndex[]): AsyncGenerator<string[]> {
     const slice: string[] = []
     while (inMemory.length > 0) {

@@ -53,7 +53,6 @@ interface Hashes {
   readonly step: number
 }
 
-/** Sets the bit of every probe in a Bloom filter layer. */
 export function setBits(layer: Uint8Array, hashes: Hashes): void {
   for (let probe = 0; probe < PROBES; probe++) {
     const bit = probeBit(layer, hashes, probe)
@@ -61,7 +60,6 @@ export function setBits(layer: Uint8Array, hashes: Hashes): void {
   }
 }
 
-/** Returns whether the bit of every probe is set in a Bloom filter layer. */
 export function hasAllBits(layer: Uint8Array, hashes: Hashes): boolean {
   for (let probe = 0; probe < PROBES; probe++) {
     const bit = probeBit(layer, hashes, probe)
@@ -89,7 +87,7 @@ export function bloomHashes(id: string): Hashes {
   return { first: mix(first), step: mix(step) }
 }
 
-/** The MurmurHash3 finalizer, which gives unrelated hashes to ids that differ only in their last characters. */
+/** The MurmurHash3 finalizer. It ensures that ids get unrelated hashes even if only their last characters differ. */
 function mix(hash: number): number {
   const once = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35)

@@ -42,7 +42,7 @@ export class ExtentIndex {
   constructor(
     /** First token of the extent. */
     readonly extent: number,
-    /** The highest timestamp of all events up to the end of this extent. Initially, that of the earlier extents. */
+    /** The highest timestamp in this extent and all earlier ones. The initial value covers only the earlier extents. */
     public timestampMaxMs: number,
     readonly segment = extent
   ) {

@@ -16,8 +16,8 @@ export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable
 }
 
 /**
- * Writes the indexes of all extents of a sealed, checkpointed segment. The markers are written last, so that the indexes are rebuilt at the
- * next startup if the node crashes partway through.
+ * Writes the indexes of all extents of a sealed, checkpointed segment. The extent markers are written last. If the node crashes partway
+ * through, the next startup finds no markers and rebuilds the indexes.
  */
 export async function writeIndexes(
   store: KeyValueStore,

@@ -9,9 +9,9 @@ export interface IndexMemoryOptions {
   readonly cacheBytesMax?: number
   /** Total size of all aggregate filters, in bytes (myelin.event.aggregate-filter-size). Defaults to 64 MiB. */
   readonly filterBytesMax?: number
-  /** Maximum number of aggregates, across all contexts, whose highest sequence number or snapshot status is cached. Defaults to 400,000. */
+  /** Node-wide capacity, in aggregates, of the caches of highest sequence numbers and snapshot status. Defaults to 400,000. */
   readonly cachedAggregatesMax?: number
-  /** Number of state store lookups for nonexistent aggregates after which a context builds its filter. Defaults to 256. */
+  /** A context builds its filter after this many state store lookups for nonexistent aggregates. Defaults to 256. */
   readonly missesBeforeFilter?: number
 }
 
@@ -50,7 +50,7 @@ export class IndexMemory {
     return this.#filterSteps.run(() => yieldToEventLoop(this.clock).then(step))
   }
 
-  /** Returns a unique cache key prefix for one open index. The key space is not unique, because a later state of the context reuses it. */
+  /** Returns a unique cache key prefix for one open index. The key space cannot serve as the prefix, because a later state reuses it. */
   newKeyPrefix(): string {
     return `${++this.#lastIndexId}:`
   }

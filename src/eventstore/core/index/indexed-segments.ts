@@ -42,8 +42,8 @@ interface StoredIndexes {
 }
 
 /**
- * Opens a context's event segments and their indexes. The stored extent metadata of the active segment makes it unnecessary to scan that
- * whole file. If the metadata does not match the file, the whole file is scanned after all.
+ * Opens a context's event segments and their indexes. The state store holds extent metadata for the active segment, which normally avoids a
+ * full scan of that file. If the metadata does not match the file, this falls back to a full scan.
  */
 export async function openIndexedSegments(
   options: Options,
@@ -94,7 +94,7 @@ async function open(
   return indexed
 }
 
-/** Throws if the oldest segments are missing. Their loss leaves no gap between files, but the index markers prove that they existed. */
+/** Throws if the oldest segments are missing. The remaining files are still contiguous, so only the extent markers reveal the loss. */
 async function requireLeadingSegments(
   segments: EventSegments,
   [first]: readonly ExtentMarker[],
@@ -115,8 +115,8 @@ export function addTransaction(index: AggregateIndex, scan: TransactionScan, at:
 }
 
 /**
- * Rebuilds the indexes that are missing from the state store by scanning the sealed segments that have no marker. Each index is written as
- * soon as it is built, because all indexes of a large context would not fit in memory or in one checkpoint.
+ * Scans each sealed segment that has no extent marker in the state store, and rebuilds its index. Each index is written as soon as it is
+ * built, because the indexes of a large context would not all fit in memory or in one checkpoint.
  */
 async function rebuildMissingIndexes(
   { index, segments, times }: IndexedSegments,

@@ -4,7 +4,7 @@ import type { AggregateRun } from './extent-index.js'
 /** One aggregate's stored runs in the extents before `beforeExtent`. Those extents are immutable. */
 export interface CachedRuns {
   readonly beforeExtent: number
-  /** Every run that holds a sequence number of at least `from` is included. */
+  /** The cached runs cover all sequence numbers from this one onward. */
   readonly from: number
   readonly runs: readonly AggregateRun[]
 }

@@ -68,7 +68,7 @@ export class StoredIndex {
   async #readRuns(aggregateId: string, from: number, beforeExtent: number): Promise<CachedRuns> {
     const gte = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
     const lt = Buffer.concat([gte, encodeOrdered(beforeExtent)])
-    // Forward iteration is faster, but a read that starts from a snapshot needs only the last runs.
+    // Forward iteration is faster, but a read that starts after an aggregate snapshot needs only the last runs.
     const reverse = from > 0
     const runs: AggregateRun[] = []
     for await (const [key, value] of this.options.store.iterate({ gte, lt, reverse })) {

@@ -1,8 +1,8 @@
 import type { ExtentIndex, ExtentMarker } from './extent-index.js'
 
 /**
- * Maps a time to a token. Client timestamps can go backwards, so the index tracks their running maximum, which can be searched. The first
- * event with a timestamp at or after an instant is also the first event at which the running maximum reaches that instant.
+ * Maps a time to a token. Client timestamps can go backwards, so the index stores their running maximum, which is monotonic and therefore
+ * searchable. The result is the same: the running maximum first reaches an instant at the first event whose timestamp reaches it.
  */
 export class TimeIndex {
   /** `stored` must be in token order. */
@@ -17,7 +17,7 @@ export class TimeIndex {
     return this.stored.at(-1)?.extent
   }
 
-  /** Copies the fields of the marker, because the argument may be a whole `ExtentIndex`, which must not stay in memory. */
+  /** Adds the marker of a stored extent. Its fields are copied, because the argument may be a whole `ExtentIndex` that must be freed. */
   addStored({ extent, timestampMaxMs, timePoints }: ExtentMarker): void {
     this.stored.push({ extent, timestampMaxMs, timePoints })
   }

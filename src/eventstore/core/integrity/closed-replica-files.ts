@@ -27,15 +27,15 @@ export interface ClosedReplicaFilesOptions
     Pick<CoreDeps, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
-  /** The segment that must be read to open the replica: the active segment, or a sealed segment whose index is missing. */
+  /** The segment that prevents the replica from opening. It is either the active segment or a sealed segment with a missing index. */
   readonly expected: SegmentSummary
   /** Reopens the replica. */
   readonly reopen: () => Promise<void>
 }
 
 /**
- * The event files of a replica that failed to open because of a corrupt segment. The files still serve as a repair source. Replicas whose
- * corruption affects different events can therefore repair one another without a leader.
+ * The event files of a replica that failed to open because of a corrupt segment. The files still serve as a repair source. If different
+ * events are corrupt in different replicas, the replicas can therefore repair one another without a leader.
  */
 export class ClosedReplicaFiles implements RepairableFiles {
   readonly isClosed = true

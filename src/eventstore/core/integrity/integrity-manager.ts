@@ -50,7 +50,7 @@ export interface CorruptReplica extends ContextName {
 export class IntegrityManager {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
-  /** `checks` counts the files that `check` has verified outside a scrub. */
+  /** `checks` is the number of files verified on demand by `check`, as opposed to by a scrub. */
   readonly stats = { checks: 0 }
   /** Returns the other members of a context as sources for one repair attempt. The cluster layer sets it. */
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
@@ -218,8 +218,8 @@ export class IntegrityManager {
   }
 
   /**
-   * Immediately tries to repair a context's corrupt files, also using `directory` and any repair directories that were given earlier.
-   * Returns the repaired token ranges.
+   * Immediately tries to repair a context's corrupt files, and returns the repaired token ranges. The sources include `directory` and any
+   * repair directories that an operator specified earlier.
    */
   repairNow(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
     const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
@@ -251,9 +251,9 @@ export class IntegrityManager {
   }
 
   /**
-   * Writes placeholders for lost events, and returns their token ranges. An event is lost if no member, `directory` or earlier repair
-   * directory has an intact copy. Rejects with AXONIQ-7000 while a member is unreachable, because that member may have the events. Also
-   * rejects if any member has previously found one of the events in a repair directory.
+   * Writes placeholders for lost events, and returns their token ranges. An event is lost if there is no intact copy on any member, in
+   * `directory`, or in an earlier repair directory. Rejects with AXONIQ-7000 while a member is unreachable, because that member may have
+   * the events. Also rejects if any member has previously found one of the events in a repair directory.
    */
   acceptLoss(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
     return this.repairer.runExclusive(async () => {
@@ -282,7 +282,7 @@ export class IntegrityManager {
     })
   }
 
-  /** Replaces the stub of a partially deleted segment with a rebuilt file, because other members may no longer have the original. */
+  /** Rebuilds a partially deleted segment to replace its stub. The original file may no longer exist on any other member. */
   restoreStub(context: ContextName, segment: number): Promise<void> {
     return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
@@ -325,8 +325,8 @@ export class IntegrityManager {
   }
 
   /**
-   * After a failed repair, records which of the corrupt events are intact in a repair directory. If the directory has all of them and the
-   * repair still failed its checksum, the directory belongs to a different history and is not recorded.
+   * After a failed repair, records which of the corrupt events are intact in a repair directory. Nothing is recorded if the directory has
+   * all of those events and the repaired file still had the wrong checksum. Such a directory belongs to a different history.
    */
   async #recordRepairDirectory(
     directory: RepairDirectory | undefined,

@@ -31,16 +31,16 @@ interface Loss {
   readonly identities: LostEventIdentity[]
 }
 
-/** An event that is missing from its aggregate's sequence. It was located between the file positions `after` and `before`. */
+/** A lost event, detected as a gap in its aggregate's sequence numbers. Its file position is between `after` and `before`. */
 interface Gap extends LostEventIdentity {
   readonly after: number
   readonly before: number
 }
 
 /**
- * Determines which events of a segment are missing from every source, and which aggregates they belonged to, so that sequence numbers stay
- * contiguous. Returns the token ranges of the lost events, excluding deleted events, and the `fill` function for the rebuild. This is
- * expensive: it does a trial rebuild of the segment, and scans the context's whole aggregate index.
+ * Determines which events of a segment are missing from every source. Also determines their aggregates, so that the placeholders keep
+ * sequence numbers contiguous. Returns the token ranges of the lost events (excluding deleted events), and the `fill` function for the
+ * rebuild. This is expensive: it does a trial rebuild of the segment, and scans the context's whole aggregate index.
  */
 export async function planPlaceholders(
   options: LossOptions,
@@ -72,7 +72,7 @@ export async function planPlaceholders(
     fill: frames => {
       const { identities = [] } = byToken.get(frames.firstToken) ?? {}
       const last = identities.at(-1)
-      // The index holds the positions from before any transformation, which may have shortened the segment.
+      // A transformation may have shortened the segment, but the index still holds the original positions.
       const end =
         coversSegment(frames, trial) && trial.version
           ? (last?.position ?? 0) + LAST_PLACEHOLDER_BYTES + Buffer.byteLength(last?.aggregateId ?? '')
@@ -91,7 +91,8 @@ function coversSegment({ count }: LostFrames, { segment, nextToken }: SegmentSum
 }
 
 /**
- * Identifies lost events from the stored index. Returns a lookup for an aggregate's highest indexed sequence number (-1 if it has none).
+ * Uses the stored index to fill in the aggregate and sequence number of each lost event. Returns a function that looks up an aggregate's
+ * highest indexed sequence number (-1 if it has none).
  */
 async function identifyByIndex({ store, keySpace }: LossOptions, summary: SegmentSummary, losses: Loss[]) {
   for await (const [key, value] of store.iterate(bucketRange(KeyKind.aggregateRun, keySpace))) {

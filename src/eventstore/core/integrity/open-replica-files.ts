@@ -62,7 +62,8 @@ export class OpenReplicaFiles implements RepairableFiles {
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
       const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })
-      // The scan also finds placeholders copied from other members. It ignores deleted events, which do not justify a full reindex.
+      // Scan the new file, because it may also contain placeholders that were copied from other members. Placeholders for deleted events
+      // are ignored, since they do not justify a full reindex.
       let hasLostTags = false
       await verifySegment(options.fs, path, summary, record => {
         hasLostTags ||= findPlaceholderTokens(record).some(token => token >= deletedBefore)
@@ -87,7 +88,7 @@ export class OpenReplicaFiles implements RepairableFiles {
 
   /**
    * Seals and checkpoints a segment so that its content can be replaced. The active segment cannot be replaced, because every checkpoint
-   * includes its checksum. Returns the token before which events are durably deleted.
+   * includes its checksum. Returns the first retained token as of the latest checkpoint.
    */
   async #makeSealed(segment: number): Promise<number> {
     const { state } = this.store

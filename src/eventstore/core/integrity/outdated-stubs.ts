@@ -5,10 +5,10 @@ import { findPlaceholderTokens } from './placeholders.js'
 import type { RepairSources } from './repairable-files.js'
 
 /**
- * Points a stub at the new version of its segment, after the members that hold the file have replaced lost events with placeholders. A stub
- * identifies its segment by checksum, so no member could serve an outdated stub. The stub is updated only if the old file is gone and the
- * new file has placeholders: a file that differs for any other reason may hold erased content or a different history. Returns whether the
- * stub was updated.
+ * Updates a stub after the members that hold the full segment have replaced lost events with placeholders. A stub identifies its segment by
+ * checksum, so reads through an outdated stub would fail on every member. The stub is updated only if the old file is gone and the new file
+ * has placeholders. A file that differs for any other reason may hold erased content or a different history. Returns whether the stub was
+ * updated.
  */
 export async function updateOutdatedStub(
   state: ContextState,

@@ -16,7 +16,7 @@ export interface LostEventIdentity {
   readonly position?: number
 }
 
-/** Clients recognize a deleted event by this payload type, and they treat a lost event the same way. */
+/** The payload type that tells clients that an event was deleted. Placeholders use it too, so clients treat lost events as deleted. */
 const EMPTY = Buffer.from('empty')
 // The field numbers below are those of `Event` in event.proto and dcb.proto.
 const EMPTY_PAYLOAD = wrapMessage(6, wrapMessage(1, EMPTY))
@@ -32,8 +32,8 @@ const PADDING_BYTES_MIN = 6
 
 /**
  * Builds placeholder frames with the same count and total length as the lost frames, so that the positions of all other events stay valid.
- * Each identity gets one placeholder, at the identity's file position if that is known. The remaining placeholders belong to no aggregate.
- * Throws AXONIQ-9000 if the placeholders do not fit.
+ * Each of the `identities` gets one placeholder, which is put at the event's original position if that is known. The remaining placeholders
+ * belong to no aggregate. Throws AXONIQ-9000 if the placeholders do not fit.
  */
 export function placeholderFrames(
   lost: LostFrames,
@@ -49,7 +49,7 @@ export function placeholderFrames(
   // Reversed so that `pop` can be used instead of `shift`, because a whole file may have millions of events.
   free.reverse()
   let position = lost.position
-  // The fixed positions divide the space into ranges, each starting with its fixed frame. The other frames go wherever they fit.
+  // Frames with a known position divide the space into ranges, and each such frame starts a range. The other frames go wherever they fit.
   for (let i = -1; i < fixed.length; i++) {
     const end = fixed[i + 1]?.position ?? lost.position + lost.length
     if (i < 0 && end === position) continue

@@ -26,9 +26,9 @@ const KEY = Buffer.of(KeyKind.scrub, 1)
 const DIRECTORIES_MAX = 8
 
 /**
- * Durably records which repair directories hold intact copies of corrupt events. A repair cannot use these copies while other events are
- * missing, because only the checksum of the complete file can verify them. The record stops a later `--accept-loss` from discarding these
- * events (ADR 28). The caller must serialize changes.
+ * Durably records which repair directories hold intact copies of corrupt events. Only the checksum of the complete file can verify these
+ * copies, so a repair cannot use them while other events are still missing. Recording them prevents a later `--accept-loss` from discarding
+ * the events (ADR 28). The caller must serialize changes.
  */
 export class RepairDirectories {
   #entries: readonly Entry[] = []

@@ -20,8 +20,8 @@ export interface RepairableFiles {
   /** Returns the expected summary of a segment's file, or undefined if it is unknown. */
   expected(segment: number): SegmentSummary | undefined
   /**
-   * Like `repair`, but writes placeholders for events that have no intact copy, and returns their token ranges, excluding deleted events.
-   * No checksum can verify the result, so the caller must vet the sources (see `unverified-repair.ts`).
+   * Like `repair`, but writes placeholders for events that have no intact copy. Returns the token ranges of those events, excluding deleted
+   * ones. No checksum can verify the result, so the caller must vet the sources (see `unverified-repair.ts`).
    */
   rebuildWithPlaceholders(segment: number, options: PlaceholderRebuildOptions): Promise<TokenRange[]>
 }
@@ -29,7 +29,7 @@ export interface RepairableFiles {
 export interface PlaceholderRebuildOptions {
   readonly sources: readonly RecordSource[]
   readonly scope: LossScope
-  /** The segments that overlap the rebuilt segment and that other members have offloaded. */
+  /** The stubs that other members have for any events of the segment being rebuilt. */
   readonly stubs?: readonly SegmentSummary[]
 }
 
@@ -39,11 +39,11 @@ export type LossScope = 'deleted' | 'any'
 /** The sources, other than the replica itself, that one repair attempt can read records from. */
 export interface RepairSources {
   readonly records: readonly RecordSource[]
-  /** Returns the members that have been unreachable so far, each with the reason. */
+  /** Returns the members that this attempt could not reach, each with the reason. */
   unavailable(): readonly string[]
   /** Excludes members whose history has diverged from this replica's. From then on, `unavailable` lists them. */
   excludeForked(): Promise<void>
-  /** Asks the other members to verify these events. A member reports its replica as intact until it has detected the corruption itself. */
+  /** Asks the other members to verify their copies of these events. Until a member does so, it may report a corrupt replica as intact. */
   check(ranges: readonly TokenRange[]): Promise<void>
   /** Returns, for each node including this one, the corrupt events that were found intact in its repair directories. */
   recoverableEvents(): Promise<ReadonlyMap<string, RecoverableEvents>>
@@ -51,8 +51,8 @@ export interface RepairSources {
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /**
    * Returns summaries of the files that start at token `segment` on other members, highest version first. If `nextToken` is given, each
-   * member describes the file that it would build for exactly that token range. If `versionMin` is given, the result also includes files of
-   * at least that version from preserved stores that rejoining members have brought back.
+   * member describes the file that it would build for exactly that token range. If `versionMin` is given, members that have rejoined also
+   * report the files of their preserved stores, from that version onward.
    */
   summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
 }

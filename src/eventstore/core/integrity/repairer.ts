@@ -27,7 +27,7 @@ interface Task {
   failures: number
   /** The reason why the last attempt failed. */
   problem?: string
-  /** Whether all members responded to the last attempt but lacked the events. If so, reads fail without waiting for the next attempt. */
+  /** Set if every member responded to the last attempt and none had the events. Reads then fail without waiting for another attempt. */
   isUnrecoverable: boolean
   readonly waiters: Set<(isRepaired: boolean) => void>
 }

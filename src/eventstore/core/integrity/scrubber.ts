@@ -29,7 +29,7 @@ interface SavedProgress {
   /** Time spent in the current pass so far, measured with the monotonic clock. */
   runMs: number
   completedAtMs?: number
-  /** Segments known to be corrupt. They are reverified when their replica opens, so that they do not look intact until the next pass. */
+  /** Segments known to be corrupt. They are reverified when their replica opens. Otherwise they would appear intact until the next pass. */
   suspects: readonly (readonly [contextId: number, segment: number])[]
 }
 
@@ -71,7 +71,7 @@ export class Scrubber {
   #problem: string | undefined
   readonly #passes = new Mutex()
   readonly #suspectChecks = new Mutex()
-  /** Running replicas whose suspect segments have been reverified. From then on, each replica tracks its own corrupt segments. */
+  /** Running replicas whose suspect segments have been reverified. Such a replica tracks its own corrupt segments. */
   readonly #checked = new WeakSet<ContextStore>()
   readonly #nextPass: DelayedTask
   #phase: 'new' | 'started' | 'stopped' = 'new'
@@ -120,7 +120,7 @@ export class Scrubber {
     else void this.#checkSuspects(store, suspects)
   }
 
-  /** Persists the set of corrupt segments. Call it whenever the set changes. The suspects of replicas that are not running are retained. */
+  /** Persists the set of corrupt segments. Call it whenever the set changes. Entries for closed replicas are left unchanged. */
   saveSuspects(corrupt: SavedProgress['suspects']): void {
     const stores = this.options.stores().filter(store => this.#checked.has(store))
     const checked = new Set(stores.map(({ options }) => options.contextId))

@@ -23,8 +23,8 @@ export interface ManifestLocation extends SegmentDirectory {
 type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
 
 /**
- * Records the expected content of each sealed segment of a replica. The manifest is kept in the state store, apart from the files, so that
- * it can detect a missing, foreign or outdated file and verify a repair. It describes only this node's files, and is never sent to a peer.
+ * Records the expected content of each sealed segment of a replica. Because the manifest is in the state store and not in the files, it can
+ * detect a missing, foreign or outdated file, and verify a repair. It is local to this node and is never sent to a peer.
  */
 export class SegmentManifest {
   readonly #stored = new Map<number, readonly ManifestEntry[]>()
@@ -52,7 +52,7 @@ export class SegmentManifest {
     return manifest
   }
 
-  /** Durably writes the manifest of a key space that is not in use yet. Otherwise, the first open would trust any files it found. */
+  /** Durably writes the manifest for a key space that is not in use yet. Without a manifest, opening it would accept any files as valid. */
   static async create(
     store: KeyValueStore,
     keySpace: number,
@@ -70,8 +70,8 @@ export class SegmentManifest {
   }
 
   /**
-   * Returns a checkpoint's manifest changes: the segments sealed since the previous checkpoint, up to token `activeSegment`. Call `prepare`
-   * after their files have been fsynced.
+   * Returns the manifest changes for a checkpoint. They cover the segments before token `activeSegment` that were sealed since the previous
+   * checkpoint. Call `prepare` once the files of those segments have been fsynced.
    */
   cut(
     segments: EventSegments,

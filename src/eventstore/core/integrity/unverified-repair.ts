@@ -12,15 +12,15 @@ import { isPlaceholder } from './placeholders.js'
 import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { formatRanges, intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
-// A file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in this
-// file must therefore exclude every source that has a different history or holds erased content (ADR 28).
+// A segment file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in
+// this module must therefore exclude every source that has a different history or holds erased content (ADR 28).
 
 /** Enough bytes for a record header and for recognizing its first event as a placeholder. */
 const HEAD_BYTES = 256
 const FIRST_EVENT_AT = RECORD_HEADER_BYTES + FRAME_HEADER_BYTES
 /**
- * Maximum number of gaps to compare, since a file may have thousands and each comparison is a remote call. The last gaps are chosen,
- * because they are the strongest evidence that the replicas match.
+ * Maximum number of corrupt ranges at which a source is compared with the replica. A file may have thousands, and each comparison is a
+ * remote call. The last ranges are chosen, because a match there is the strongest evidence of a shared history.
  */
 const ENDS_MAX = 16
 
@@ -39,8 +39,8 @@ export async function repairSegment(
 }
 
 /**
- * Rebuilds the file of a partially deleted segment from its retained events. Members with different segment boundaries may no longer have
- * the deleted events. Throws a StorageCorruptionError, and changes nothing, if any retained event has no intact copy.
+ * Rebuilds the file of a partially deleted segment. Deleted events are not required, since members with other segment boundaries may no
+ * longer have them. Throws a StorageCorruptionError, and changes nothing, if any retained event has no intact copy.
  */
 export async function rebuildRetainedEvents(
   replica: RepairableFiles,
@@ -49,7 +49,7 @@ export async function rebuildRetainedEvents(
 ): Promise<void> {
   const version = replica.expected(segment)?.version ?? 0
   const usable: RecordSource[] = []
-  // Skip sources with a later version: their events have different lengths, and would not be at the positions that the indexes expect.
+  // Skip sources that have a later version of the segment. Their events have different lengths, so the indexed positions would be wrong.
   for (const source of await chooseSources({ replica, segment }, sources))
     if (!(await hasVersion(source, { replica, segment }, version + 1))) usable.push(source)
   await replica.rebuildWithPlaceholders(segment, { sources: usable, scope: 'deleted' })
@@ -99,7 +99,7 @@ export async function findRecoverableRanges(
   return intersectRanges(corrupt, joinRanges(intact))
 }
 
-/** Throws AXONIQ-7000 if any member has found a corrupt event intact in a repair directory, but no available directory has that event. */
+/** Throws AXONIQ-7000 if a member once found an intact copy of a corrupt event in a repair directory, and that copy is unavailable now. */
 export async function requireRepairDirectories(
   replica: RepairableFiles,
   sources: RepairSources
@@ -155,7 +155,7 @@ function contradictionError({ origin }: RecordSource, { segment }: RepairTarget,
   )
 }
 
-/** Returns whether the source has the segment, or its retained events, in `version` or later. */
+/** Returns whether the source has `version` or a later version of the segment. It is enough if the source has the retained events. */
 async function hasVersion(
   source: RecordSource,
   { replica, segment }: RepairTarget,
@@ -168,9 +168,9 @@ async function hasVersion(
 }
 
 /**
- * Compares the transactions around the corrupt ranges, and returns a token at which the source differs from the replica, if any. Two stores
- * that have the same transaction after a gap also had the same transactions within the gap (Raft §5.3). A token is compared only if both
- * the source and the replica have a valid record header for it.
+ * Compares the transactions around the corrupt ranges, and returns a token at which the source differs from the replica, if any. If two
+ * stores have the same transaction after a range, they also had the same transactions within that range (Raft §5.3). A token is compared
+ * only if both the source and the replica have a valid record header for it.
  */
 async function findContradiction(
   source: RecordSource,

@@ -16,9 +16,9 @@ import { ReturnedSegments } from './returned-segments.js'
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
 
 /**
- * Writes a stopped context's checkpoint, keys and remaining log next to its event files. If the event files are about to be moved, `target`
- * is their destination. The log is included because a member may not know yet that its last entries are committed. Idempotent. Does nothing
- * if this node has no data for the context.
+ * Saves a stopped context's checkpoint, keys and remaining log in the directory of its event files. If those files are about to be moved,
+ * `target` is their destination. The log is included because its last entries may be committed without this member knowing it. Idempotent.
+ * Does nothing if this node has no data for the context.
  */
 export async function writePreservedStore(
   { name, group, contextId, dcb = false }: ContextDefinition,
@@ -39,7 +39,7 @@ export async function writePreservedStore(
   await finishInstall(location, payload)
   await removeStagingDirectories(location)
   await new ReturnedSegments(location).release()
-  // Retention installs stubs without fsyncing the directory, and the manifest must still match the files after a power failure.
+  // Retention installs stubs without fsyncing the directory. Fsync it now, so that the manifest matches the files after a power failure.
   if (await location.fs.exists(location.directory)) await location.fs.syncDirectory(location.directory)
   const { entries } = await SegmentManifest.read(location, keySpace, checkpoint.segments.segment)
   // The manifest keeps the entries of deleted segments until the next segment is sealed.
@@ -67,8 +67,8 @@ async function* readKeys(
 }
 
 /**
- * Stops at the first corrupt entry, so that a corrupt log does not block the removal. When the preserved store is opened, the later events
- * are recovered from the event files.
+ * Yields the entries up to the first corrupt one, so that a corrupt log does not block the removal of the replica. The later events are
+ * recovered from the event files when the preserved store is opened.
  */
 async function* untilCorruption(entries: AsyncIterable<CommittedEntry>): AsyncGenerator<CommittedEntry> {
   try {

@@ -65,14 +65,14 @@ export class PreservedState {
     this.path = join(directory, name)
   }
 
-  /** Returns whether the manifest exists. It is written last, so all other files then exist too. */
+  /** Returns whether all files have been written. The manifest is written last, so it is enough to check that the manifest exists. */
   isComplete(): Promise<boolean> {
     return this.#fs.exists(join(this.path, MANIFEST))
   }
 
   /**
-   * Like `isComplete`, for a caller that is about to delete the original state. If the directory is complete, also fsyncs it, because the
-   * operation that wrote or renamed it may have been interrupted just before the fsync.
+   * Like `isComplete`, but also fsyncs a complete directory. Call it before deleting the original state, because the operation that wrote
+   * or renamed the directory may have been interrupted just before its own fsync.
    */
   async syncIfComplete(): Promise<boolean> {
     if (!(await this.isComplete())) return false

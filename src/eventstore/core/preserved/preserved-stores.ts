@@ -19,7 +19,6 @@ export interface PreservedStoresOptions extends CoreDeps {
   readonly suffix: string
 }
 
-/** The last event of a preserved store. */
 export interface LastEvent {
   /** Token of the last event, or -1 if the store is empty or all of its events have been deleted. */
   readonly token: number
@@ -90,14 +89,16 @@ export class PreservedStores {
     sequencer.checkpointed(definition.group, position)
   }
 
-  /** Keeps a compatible store's event files for reuse by the context's first state transfer. The context must be created next. */
+  /** Keeps a compatible store's event files, so that the context's first state transfer can reuse them. Create the context afterwards. */
   async offerForReuse(directory: string, definition: ContextDefinition): Promise<void> {
     const location = await this.#moveTo(definition, directory)
     await this.options.schema.removeFiles(location)
     await new ReturnedSegments(location).begin()
   }
 
-  /** Completes `adopt`, even after a crash, by appending the preserved log to the group's log. Call it before opening the context. */
+  /**
+   * Completes `adopt` by appending the preserved log to the group's log. Safe to retry after a crash. Must run before the context opens.
+   */
   async restoreLog(directory: string, { group, contextId }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const state = this.#state(directory)
@@ -116,7 +117,7 @@ export class PreservedStores {
     }
   }
 
-  /** Turns a stopped member's returned files back into a preserved store, provided that the member has not used them yet. */
+  /** Reverts `offerForReuse` for a stopped member, so that its files form a preserved store again. Does nothing if they have been used. */
   async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.recoveredLog?.lastIndex(group)
@@ -129,14 +130,14 @@ export class PreservedStores {
   }
 
   /**
-   * Moves a store into a context's directory, and labels the directory before any state is written. Once the context has been deleted, only
-   * the label identifies the directory.
+   * Moves a store into a context's directory, and writes the replica label before any state is written. If the context is later deleted,
+   * only the label links the directory to it.
    */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
     const own = await directories.resolve(definition.directory)
     if (own !== directory) {
-      // Remove the old labels, so that the former context's tombstone does not apply to these files.
+      // Remove the old labels. Otherwise, the tombstone of the deleted context would apply to these files too.
       await removeLabel({ fs, directory })
       await removeLabel({ fs, directory: own })
       await fs.rename(directory, own)

@@ -10,7 +10,6 @@ import { quarantineFiles, quarantineForReplica, type ReplicaDirectory } from '..
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 
-/** The location and the segments of a context's returned files. */
 export interface ReturnedFiles {
   readonly directory: string
   readonly segments: readonly SegmentSummary[]
@@ -18,9 +17,9 @@ export interface ReturnedFiles {
 }
 
 /**
- * The verified event files of a preserved store that a rejoining member has brought back. Their history matches the leader's. The member
- * starts with no data, like any new member, and its first state transfer reuses these files. The files are kept intact until the
- * transferred state is installed, because they may be the last copy of old events.
+ * *Returned files* are the verified event files of a preserved store whose node is rejoining the context. Their history matches the
+ * leader's. The node starts with no data, like any new member, and its first state transfer reuses these files. The files are kept intact
+ * until the transferred state is installed, because they may be the last copy of old events.
  */
 export class ReturnedSegments {
   readonly #state: PreservedState
@@ -35,12 +34,12 @@ export class ReturnedSegments {
     await this.#rename(PRESERVED_DIRECTORY, RETURNED_DIRECTORY)
   }
 
-  /** Moves the event files into the subdirectory, so that the new context starts empty. Idempotent. Does nothing before `begin`. */
+  /** Moves the event files into `returned`, so that the new context starts empty. Idempotent. Has no effect until `begin` has run. */
   async setAside(): Promise<void> {
     if (await this.#state.isComplete()) await this.#move(this.location.directory, this.#state.path)
   }
 
-  /** Turns the files back into a preserved store, because the member is being removed before it has received anything. */
+  /** Turns the files back into a preserved store. Used when the member is removed before it has received any data. */
   async undo(): Promise<void> {
     if (!(await this.#state.isComplete())) return
     await this.#move(this.#state.path, this.location.directory)

@@ -38,8 +38,8 @@ const READER_LENGTH_MAX = 200
 const EVENTS_PER_BATCH = 500
 const BYTES_PER_BATCH = 512 * 1024
 /**
- * Maximum number of payload types that a client can exclude from a stream. Any further types are still sent, which is safe because clients
- * ignore events that they do not handle.
+ * Maximum number of payload types that a client can exclude from a stream. Beyond this limit, events are sent despite the request. That is
+ * safe because clients ignore events that they do not handle.
  */
 const BLACKLIST_MAX = 10_000
 const BLACKLIST_CHARACTERS_MAX = 4 * 1024 * 1024
@@ -172,7 +172,7 @@ export class EventTracker {
         if (this.#closed) return
         this.#running = false
         if (next instanceof Promise) {
-          // Many streams may have waited for the same block. They must not all send it in the same event loop tick.
+          // Many streams may have been waiting for the same block. Go through the scheduler, so that they do not all send in one tick.
           this.#unsent = run
           this.#schedule()
         } else this.#deliver(run)

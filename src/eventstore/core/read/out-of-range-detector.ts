@@ -26,8 +26,8 @@ interface OutOfRangeDetectorDeps {
 const READERS_MAX = 100
 
 /**
- * Detects projections that have seen more events than the store has, for example after a restore. Without a warning, these projections
- * would silently wait for their token and skip all new events before it.
+ * Detects projections that have seen more events than the store holds, for example after a restore. Such a projection waits for the store
+ * to reach its token, and skips all new events until then. Without a warning, this would go unnoticed.
  */
 export class OutOfRangeDetector {
   readonly #found = new WeakMap<EventReader, OutOfRangeReader>()
@@ -40,7 +40,7 @@ export class OutOfRangeDetector {
     const { store } = this
     const { reader } = stream
     if (fromToken <= store.lastToken() + 1) return
-    // This node may just be lagging behind the leader. Without a leader, the end of the store is unknown.
+    // Use a read barrier, because this node may just be lagging. If there is no leader, the last token is unknown and nothing is reported.
     const lastToken = await store.currentLastToken().catch(() => Number.POSITIVE_INFINITY)
     if (fromToken <= lastToken + 1) return
     this.#found.set(stream, { reader, fromToken, lastToken })

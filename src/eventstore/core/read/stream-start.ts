@@ -3,8 +3,8 @@ import type { ApiServices } from '../feature.js'
 const POLL_MS = 1000
 
 /**
- * Resolves when a new stream may start sending stored events. A lagging node may have missed a transformation, so it first catches up with
- * the leader. A node without a leader serves its local events. Never rejects.
+ * Resolves when a new stream may start sending stored events. This node first catches up with the leader, because it may have missed a
+ * transformation. If there is no leader, the node serves its local events. Never rejects.
  */
 export async function awaitStreamStart(
   store: Pick<ApiServices, 'options' | 'caughtUp'>,

@@ -8,7 +8,7 @@ import { appendAwareThrottle, type ThrottledContext } from '../append/append-awa
 export const WorkCost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
 
 const SLICE_COST = 10_000
-/** Long searches get shorter slices, because an append takes several event loop ticks, and is delayed by one slice in each tick. */
+/** Long searches get shorter slices to limit append latency. An append spans several event loop ticks, and waits for one slice in each. */
 const LONG_SLICE_COST = 2500
 /** Each running search holds index blocks, so this limit bounds their memory usage. */
 const LONG_SEARCHES_MAX = 8
@@ -25,8 +25,8 @@ export class TimeSlicer {
   #hasPermit = false
 
   /**
-   * With a `scheduler`, the task shares CPU time with other searches. Tasks that the log or the index depends on pass no scheduler, so that
-   * they never wait in its queue.
+   * With a `scheduler`, the task shares CPU time with other searches. Omit it for tasks that block the log or the index, because they must
+   * not queue behind searches.
    */
   constructor(
     private readonly caller: Cancellable,
@@ -76,7 +76,7 @@ export class TimeSlicer {
 /** Schedules the long searches of a context round-robin. Together they get at most one time slice per event loop tick. */
 export class SearchScheduler {
   slices = 0
-  /** Each waiting search belongs to an open call, so the limit on calls bounds this queue. */
+  /** The wait queue is bounded by the limit on open calls, because each waiting search belongs to a call. */
   readonly #permits = new Semaphore(LONG_SEARCHES_MAX)
   readonly #paused: (() => void)[] = []
   readonly #throttle: Throttle

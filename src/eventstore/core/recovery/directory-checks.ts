@@ -14,9 +14,9 @@ export interface UnknownDirectoryOptions extends CoreDeps, Pick<CoreOptions, 'ta
 }
 
 /**
- * Finds the events of a context that is being recreated after the state store and the journal were lost, and moves them to its directory.
- * The generation counter was lost too, so the events may be under a different generation, such as `orders.2`. Throws a
- * StorageCorruptionError, and changes nothing, if such events exist but cannot be adopted, since the context would start without them.
+ * Handles a context that is recreated after the state store and the journal were lost: finds its old events, and moves them to its
+ * directory. The generation counter was lost too, so the events may be in the directory of another generation, such as `orders.2`. If the
+ * events exist but cannot be adopted, throws a StorageCorruptionError and changes nothing. Otherwise the context would start without them.
  */
 export async function claimUnknownDirectory(
   { name, directory, group }: ContextDefinition,

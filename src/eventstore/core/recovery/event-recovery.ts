@@ -32,9 +32,9 @@ export interface EventRecoveryOptions extends ContextOptions {
 
 /**
  * Reconciles the event files with the log, and returns the checkpoint to open. Opening a context truncates its event files to the
- * checkpoint and replays the log, which is safe only if the log contains the truncated events. If the log has lost some of them, they are
- * either restored to the log from the files, or the checkpoint is advanced to the end of the files. If the situation is ambiguous, this
- * throws a StorageCorruptionError and changes nothing (docs/reference/start-up-checks.md).
+ * checkpoint and replays the log. That is safe only if the log contains the truncated events. If the log has lost some of them, this
+ * function either copies them from the files back into the log, or advances the checkpoint to the end of the files. If the situation is
+ * ambiguous, it throws a StorageCorruptionError and changes nothing (docs/reference/start-up-checks.md).
  */
 export async function recoverUncheckpointedEvents(
   options: EventRecoveryOptions,
@@ -44,7 +44,7 @@ export async function recoverUncheckpointedEvents(
   return recoveredLog === undefined ? restored : new EventRecovery(options, recoveredLog, restored).run()
 }
 
-/** Returns the error for a single node that finds events of an unknown context. An operator must decide whether to use or ignore them. */
+/** Returns the error for events of an unknown context on a single node. An operator must decide whether to use or ignore the events. */
 export function unknownEventsError(directory: string, context: string): StorageCorruptionError {
   return new StorageCorruptionError(
     `${directory} holds events that are unknown to both the state store and the journal. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Alternatively, start it with myelin.event.take-over-unknown=true, so that ${context} continues with these events but without their snapshots, or move the directory away to start without the events`
@@ -75,7 +75,7 @@ class EventRecovery {
     if (later === undefined) return this.restored
     await this.#checkOrigin(records)
     if (later.newest.logIndex <= this.#lastIndex) {
-      // Once the files are truncated, nothing else would show that these entries are committed.
+      // The event files are the only evidence that these entries are committed, so record that before the files are truncated.
       await this.recoveredLog.markCommitted(this.options.group, later.newest.logIndex)
       return this.restored
     }
@@ -99,7 +99,7 @@ class EventRecovery {
     return findUncheckpointedTransactions(this.options, this.#from, visit)
   }
 
-  /** Finds the first segment on disk. Retention may have deleted earlier segments, and the record of that was lost with the state. */
+  /** Finds the first segment on disk. Retention may have deleted earlier segments before the state was lost. */
   async #firstSegment(): Promise<SegmentCheckpoint> {
     const { fs, directory, suffix } = this.options
     const [segment = 0] = (await fs.list(directory))
@@ -158,8 +158,9 @@ class EventRecovery {
   }
 
   /**
-   * Throws if the events (classic or DCB) do not match the recreated context, whose original kind was lost with the state. A classic
-   * context cannot index DCB events. A DCB context could accept classic events, but that would be an irreversible, unrequested conversion.
+   * Throws if the context was recreated with a different kind (classic or DCB) than its events. The original kind was lost with the state.
+   * A classic context cannot index DCB events. A DCB context could accept classic events, but that would be an irreversible conversion that
+   * the operator did not request.
    */
   #checkKind({ hasTags }: UncheckpointedRecords): void {
     const { name, directory, dcb } = this.options

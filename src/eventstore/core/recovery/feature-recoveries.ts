@@ -5,7 +5,7 @@ import type { FeatureSet } from '../feature-set.js'
 import type { KeyChange } from '../state/keys.js'
 import type { SavedFeatures } from '../state-schema.js'
 
-/** Coordinates the features during recovery, so that each can claim the lost transactions that its entries stored. */
+/** Coordinates the features during recovery. Each feature can claim a lost transaction that was stored by one of its own log entries. */
 export class FeatureRecoveries {
   readonly #recoveries = new Map<string, FeatureRecovery<unknown>>()
 
@@ -51,8 +51,8 @@ export class FeatureRecoveries {
   }
 
   /**
-   * Returns the saved values and key changes for a checkpoint that includes the claimed entries. `lostBefore` is the first token in the
-   * event files if the context's state was lost, and 0 otherwise.
+   * Returns the saved values and key changes for a checkpoint that includes the claimed entries. If the context's state was lost,
+   * `lostBefore` is the first token in the event files. Otherwise it is 0.
    */
   async finish(lostBefore: number): Promise<{ saved: SavedFeatures; changes: Iterable<KeyChange> }> {
     const saved = { ...this.saved }

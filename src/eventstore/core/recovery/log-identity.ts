@@ -7,9 +7,8 @@ const KEY = Buffer.of(KeyKind.log)
 const NUMBER_BYTES = 4
 
 /**
- * Verifies that the state store was built from this log, and records the log's identity. Throws AXONIQ-9000 for a different log, because
- * its entries do not belong to this state. A new, empty log is accepted with a warning: the old log was lost, or was not on a persistent
- * volume.
+ * Verifies that the state store was built from this log, and records the log's identity. Throws AXONIQ-9000 if the state was built from a
+ * different log. A new, empty log is accepted with a warning, since it means that the old log was lost or was not on a persistent volume.
  */
 export async function checkLogIdentity(
   recoveredLog: RecoveredLog,

@@ -1,9 +1,9 @@
 import type { RecoveredLog, Sequencer } from '../ports.js'
 
 /**
- * Creates a sequencer for a replica that is being removed. Its `start` applies every log entry, committed or not, up to index `upTo` (by
- * default, the end of the log), so that the events reach the event files. The sequencer never contacts other nodes, and reports an applied
- * index of -1 so that no checkpoint is taken.
+ * Creates a sequencer that writes a replica's log to its event files before the replica is removed. `start` applies every log entry,
+ * committed or not, up to index `upTo` (by default, the end of the log). The sequencer never contacts other nodes. It reports an applied
+ * index of -1, which prevents checkpoints.
  */
 export function replayOnlySequencer(recoveredLog: RecoveredLog, upTo?: number): Sequencer {
   return {

@@ -7,12 +7,12 @@ import { hasClassicEvents } from '../append/transaction-scan.js'
  */
 const LOST_BYTES_MAX = 256 * 1024 * 1024
 
-/** Collects the transactions that the event files hold beyond the checkpoint, and classifies them relative to the end of the log. */
+/** Collects the transactions in the event files that follow the checkpoint, and determines which of them lie beyond the end of the log. */
 export class UncheckpointedRecords {
   firstIndex: number | undefined
   /** Whether any of the transactions was stored by a DCB context. */
   hasTags: boolean | undefined
-  /** The newest transaction whose log index is not beyond the end of the log. The log must therefore contain it. */
+  /** The newest transaction whose log index is at most the last index of the log. The log is expected to contain this transaction. */
   newestInLog: TransactionRecord | undefined
   /** The transactions beyond the end of the log. Collected only if the log has entries after the checkpoint. */
   readonly lost: TransactionRecord[] = []

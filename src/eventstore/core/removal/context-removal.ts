@@ -10,7 +10,6 @@ import type { RemovalDetails, ReplicaFiles } from './replica-files.js'
 import { readLabel } from './replica-label.js'
 import type { ResidueEraser } from './residue-eraser.js'
 
-/** The event store services that `ContextRemoval` depends on. */
 export interface ContextRemovalDeps {
   readonly core: CoreDeps
   readonly checkpointer: Checkpointer
@@ -30,9 +29,9 @@ export class ContextRemoval {
   constructor(private readonly deps: ContextRemovalDeps) {}
 
   /**
-   * Deletes a context at an operator's request: destroys its files, log and keys, and then erases their residue in the background. Event
-   * files that cannot be proven to belong to the context are kept, and so is a preserved store. Like the other removal methods, this is
-   * safe to retry after a failure or a crash.
+   * Deletes a context at an operator's request. Destroys its files, log and keys, and then erases their residue in the background. A
+   * preserved store is kept, as are event files whose ownership is uncertain. Like the other removal methods, this is safe to retry after a
+   * failure or a crash.
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
@@ -55,7 +54,8 @@ export class ContextRemoval {
     await this.#halt(definition)
     if (removal.reason === 'superseded') await this.deps.files.requireMounted(definition)
     await this.#writeOutLog(definition).catch((error: unknown) => {
-      // Ignore a full disk, because the group has every committed entry. Only a superseded replica may hold entries that the group lacks.
+      // A full disk is tolerated, because the group has every committed entry. A superseded replica is the exception: it may hold entries
+      // that the group lacks.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
     })
     const moveFiles = await this.deps.files.prepareQuarantine(definition, { ...removal, isCertain })
@@ -112,8 +112,8 @@ export class ContextRemoval {
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
     const { sequencer } = this.deps.core
-    // Erase the residue even if the context still exists on other nodes. The context may be deleted later, when this node is no longer in
-    // the cluster and cannot be notified.
+    // Erase the residue even if the context still exists on other nodes. If the context is deleted later, this node may have left the
+    // cluster by then, and would never be notified.
     await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.deps.running(definition)?.store.closeStreams()
       await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))

@@ -1,6 +1,6 @@
 /**
- * Checks the labels of reopened replicas in the background, one at a time. Labels almost always match, and reading them up front would
- * account for 10% of the startup time with many contexts. Holds at most one task per open replica.
+ * Checks the labels of reopened replicas in the background, one at a time. Labels almost always match, and on a node with many contexts,
+ * reading them up front would take 10% of the startup time. The queue holds at most one task per open replica.
  */
 export class LabelCheckQueue {
   /** Queued tasks, by group. */

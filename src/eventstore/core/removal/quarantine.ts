@@ -15,9 +15,12 @@ import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
 export const QUARANTINE_DIRECTORY = '_quarantine'
 
 const METADATA_FILE = 'note.json'
-/** Name of the metadata file until all of the entry's files have been moved in. */
+/** The metadata file has this name until all of the entry's files have been moved in. */
 const UNFINISHED_METADATA_FILE = 'note.unfinished.json'
-/** Name prefix of an entry that was created next to the quarantine directory on a full disk. Its id ends with the `QuarantineReason`. */
+/**
+ * On a full disk, an entry is created next to the quarantine directory instead of inside it, and its name gets this prefix. The id of such
+ * an entry ends with the `QuarantineReason`.
+ */
 const SIBLING_PREFIX = `${QUARANTINE_DIRECTORY}.`
 /** Matches the directories in which release 0.3.0 and earlier kept superseded files, before the quarantine existed. */
 const LEGACY_DIRECTORY = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
@@ -42,7 +45,7 @@ export interface QuarantineMetadata {
   readonly cluster?: string | undefined
   readonly contextId?: number | undefined
   readonly member?: number | undefined
-  /** Internal addresses of the other nodes, for use by a node that no longer has that cluster's metadata. */
+  /** Internal addresses of the other nodes. They are recorded here because this node may no longer have the cluster metadata. */
   readonly peers?: readonly { readonly host: string; readonly port: number }[] | undefined
 }
 
@@ -65,7 +68,7 @@ export interface QuarantineOptions extends Pick<CoreDeps, 'fs' | 'clock' | 'log'
 
 /**
  * Holds event files that no replica uses, until there is evidence that they can safely be destroyed (ADR 25). Each entry is a directory
- * with a metadata file (the *note*). Files are moved in by renaming, which needs no free space. All state is on disk.
+ * with a metadata file (the *note*). Files are moved in with a rename, so no free space is needed. All state is on disk.
  */
 export class Quarantine {
   readonly #root: string
@@ -150,8 +153,8 @@ export class Quarantine {
   }
 
   /**
-   * Turns a replica's labeled directory into an entry by renaming it, which works even if the disk is too full for a metadata file. Returns
-   * false, and changes nothing, if the directory holds anything other than event files and the label.
+   * Quarantines a replica's whole labeled directory with a rename. This works even if the disk is too full to write a metadata file.
+   * Returns false, and changes nothing, if the directory holds anything other than event files and the label.
    */
   async admitDirectory(directory: string, id: string): Promise<boolean> {
     const { fs, log } = this.options
@@ -188,7 +191,7 @@ export class Quarantine {
     await fs.syncDirectory(dirname(directory))
   }
 
-  /** Removes the metadata files from an entry's directory, even if it has left the quarantine. Then removes the directory if empty. */
+  /** Removes an entry's metadata files, and then its directory if that is empty. The directory need not be in the quarantine anymore. */
   async removeMetadata(directory: string): Promise<void> {
     const { fs } = this.options
     for (const name of [METADATA_FILE, UNFINISHED_METADATA_FILE, LABEL_FILE])
@@ -234,7 +237,7 @@ export function quarantineForReplica(replica: ReplicaDirectory): Quarantine {
   return new Quarantine({ ...replica, directory: dirname(replica.directory) })
 }
 
-/** Moves files from a replica's directory to quarantine, and attributes them to the context in the directory's label. */
+/** Moves files from a replica's directory to quarantine. The directory's label determines which context is recorded as their owner. */
 export async function quarantineFiles(
   replica: ReplicaDirectory,
   reason: QuarantineReason,

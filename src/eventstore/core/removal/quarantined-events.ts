@@ -26,7 +26,7 @@ export interface QuarantinedRange {
 }
 
 export interface QuarantinedEvents {
-  /** One range per non-empty file, in token order. If files are missing in between, the preceding range includes their tokens. */
+  /** One range per non-empty file, in token order. If a file is missing, its tokens are counted in the preceding range. */
   readonly ranges: readonly QuarantinedRange[]
   /** The last transaction of the last range. */
   readonly last: TransactionStamp | undefined
@@ -82,7 +82,7 @@ export class QuarantineReader {
   }
 
   /**
-   * Verifies an entry, and turns it into the preserved store that the next context named `name` starts from. Throws a
+   * Verifies an entry and turns it into a preserved store. The next context named `name` starts from that store. Throws a
    * StorageCorruptionError, and leaves the entry in quarantine, if a file is corrupt or missing.
    */
   async restore(

@@ -71,8 +71,8 @@ export class ReplicaFiles {
   }
 
   /**
-   * Creates and labels a new replica's directory, unless it holds files that may belong to another context. Rejects on failure, because the
-   * label is essential: after the context is deleted from the cluster metadata, only the label links its state to its directory.
+   * Creates and labels a new replica's directory, unless the directory holds files that may belong to another context. Rejects on failure,
+   * because the label is essential. Once a context is deleted from the cluster metadata, only the label links its state to its directory.
    */
   async labelIfEmpty(definition: ContextDefinition): Promise<void> {
     const { fs, directories } = this.options
@@ -92,7 +92,7 @@ export class ReplicaFiles {
     )
   }
 
-  /** Restores the preserved store of a member that is removed before it has received anything. Must run before its state is deleted. */
+  /** Turns a member's returned files back into a preserved store if it has not received any data. Must run before its state is deleted. */
   async returnUnused(definition: ContextDefinition): Promise<void> {
     if (this.options.checkpointer.isBeingRemoved(definition.group)) return
     await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
@@ -124,7 +124,7 @@ export class ReplicaFiles {
       )
   }
 
-  /** Keeps the directory of a preserved replica, unless it is empty. A replica that never had a log entry leaves no preserved store. */
+  /** Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. */
   async keepPreserved(definition: ContextDefinition): Promise<void> {
     const replica = await this.locate(definition)
     const isUsed =
@@ -149,7 +149,7 @@ export class ReplicaFiles {
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
-    // A replica without events is worth saving only if it was superseded: it may then have data that its peers lack, such as a schedule.
+    // A replica without events is worth saving only if it was superseded. Its peers may then lack some of its data, such as a schedule.
     const shouldKeepState = isCertain && (files.length > 0 || removal.reason === 'superseded')
     if (shouldKeepState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
       let target: string | undefined
@@ -157,8 +157,8 @@ export class ReplicaFiles {
         target = await quarantine.begin(stem, note, files)
         await writePreservedStore(definition, { ...this.options, ...replica }, target)
       } catch (error) {
-        // Continue without saving the state. The other members have it too, and removing a member is how operators free a disk or replace a
-        // corrupt replica.
+        // Continue without saving the state, since the other members have it too. The removal must succeed, because operators remove a
+        // member precisely to free a disk or to replace a corrupt replica.
         if (!(error instanceof StorageFullError || error instanceof StorageCorruptionError)) throw error
         if (target !== undefined) await new PreservedState({ ...replica, directory: target }).remove()
         log.warn(

@@ -4,7 +4,6 @@ import type { FileSystem } from '../../../storage/index.js'
 import type { ContextDefinition } from '../event-store-options.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 
-/** File name of the label in a replica's directory. */
 export const LABEL_FILE = 'replica.json'
 const NEXT_LABEL_FILE = 'replica.json.next'
 
@@ -30,7 +29,7 @@ interface Location {
 
 /**
  * Returns a directory's label, or undefined if it has no valid label. A label can cause files to be erased, so it is valid only if its
- * checksum matches and the directory still has its original name. This protects copies that an operator has made under another name.
+ * checksum matches and the directory still has its original name. The name check protects an operator's copies of the directory.
  */
 export async function readLabel(location: Location): Promise<ReplicaLabel | undefined> {
   const label = await readMovedLabel(location)

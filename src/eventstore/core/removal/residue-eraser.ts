@@ -15,7 +15,7 @@ import {
 export interface ResidueEraserOptions
   extends Pick<CoreDeps, 'store' | 'schema' | 'sequencer' | 'clock' | 'log'> {
   readonly checkpointer: Checkpointer
-  /** Returns whether a backup or a transfer is reading the state store. Its iterators stop compaction from erasing deleted values. */
+  /** Returns whether a backup or a transfer is reading the state store. Open iterators stop compaction from erasing deleted values. */
   readonly isCopying: () => boolean
 }
 
@@ -23,7 +23,7 @@ interface Task {
   readonly name: string
   /** Whether the context's keys and log have been deleted, so that only their residue remains. */
   isReady: boolean
-  /** Whether the only remaining step is to reopen the storage engine. A single reopen completes all tasks in this state. */
+  /** Whether the only remaining step is to reopen the storage engine. Reopening it once completes all such tasks. */
   isCompacted?: boolean
 }
 
@@ -40,8 +40,8 @@ const PAUSE_MS = 5000
 const REPORT_AFTER_MS = 30_000
 
 /**
- * Erases the residue that removed replicas leave in files shared by all contexts: their entries in the journal, and their deleted values in
- * the state store. The list of pending erasures is persisted, so the work resumes after a crash.
+ * Erases the *residue* of removed replicas, which is the data that remains in files shared by all contexts: log entries in the journal, and
+ * deleted values in the state store. The list of pending erasures is persisted, so the work resumes after a crash.
  */
 export class ResidueEraser {
   readonly #tasks = new Map<number, Task>()
@@ -89,7 +89,7 @@ export class ResidueEraser {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)
     const key = contextBucket(KeyKind.erasure, contextId)
-    // The next checkpoint fsyncs this key. After a crash before that, the removal is still found in the _admin log.
+    // The next checkpoint fsyncs this key. If the node crashes before then, the _admin log still records the removal.
     await writeKey(this.options.store, key, Buffer.from(name, 'utf8'), { sync: false }).catch(
       (error: unknown) => {
         // On a full disk, continue anyway, because the removal frees space.
@@ -151,7 +151,7 @@ export class ResidueEraser {
     return undefined
   }
 
-  /** Returns whether a task is still current. A replica that was added and removed again during the pass has a new task. */
+  /** Returns false if the task has been replaced. That happens if its replica was added and removed again during the pass. */
   #isCurrent(contextId: number, task: Task): boolean {
     return !this.#nextRun.isStopped && this.#tasks.get(contextId) === task
   }

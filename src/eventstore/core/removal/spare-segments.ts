@@ -10,7 +10,7 @@ import type { CoreDeps } from '../event-store-options.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import type { QuarantineReaderOptions } from './quarantined-events.js'
 
-/** Subdirectory of a context into which operators copy event files from a backup, to replace offloaded segments that are lost. */
+/** Subdirectory of a context's directory. To replace lost offloaded segments, operators copy event files from a backup into it. */
 export const RESTORED_DIRECTORY = 'restored'
 
 /** How long a record source is reused for reads from peers. A source lists its files only once, and caches the locations of records. */
@@ -37,7 +37,7 @@ export interface SpareSegmentsOptions extends QuarantineReaderOptions, Pick<Core
 export class SpareSegments {
   /** `bytes` counts the bytes read from spare files for repairs and offloaded reads, on behalf of any node. */
   readonly stats = { bytes: 0 }
-  /** For each context, the directory that served the last read. It is tried first, because its `views` have verified that segment. */
+  /** For each context, the directory that served the last read. It is tried first, because `views` has already verified its segment. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: VirtualSegments }>()
   /** The result of `sources` that `sourceAt` has cached. */
   #listed:
@@ -79,7 +79,7 @@ export class SpareSegments {
     return this.listDirectories(context).then(directories => directories.map(one => this.#sourceIn(one)))
   }
 
-  /** Returns the source at an index of `sources`, or undefined if it is out of range. Cached, because peers make many small reads. */
+  /** Returns the element of `sources` at `position`, if there is one. The list is cached, because peers make many small reads. */
   async sourceAt(context: string, position: number): Promise<RecordSource | undefined> {
     const atMs = this.options.clock.monotonicMs()
     if (this.#listed?.context !== context || atMs - this.#listed.atMs >= SOURCE_REUSE_MS)
@@ -88,7 +88,7 @@ export class SpareSegments {
   }
 
   /**
-   * Lists the files that the running replica may rename over its stubs, which needs no free space. They come from the `restored`
+   * Lists the files that can replace the running replica's stubs with a rename, which needs no free space. They come from the `restored`
    * subdirectory and from complete quarantine entries. Files of preserved stores are excluded, because those stores must stay intact.
    * `segment` is parsed from the file name, and is not verified.
    */
@@ -108,8 +108,8 @@ export class SpareSegments {
   }
 
   /**
-   * Lists the directories with spare files of all contexts that have had this name: first the quarantine entries, then the context
-   * directories, each newest first. The order matters, because other nodes request only the first few.
+   * Lists the directories that hold spare files of any context, past or present, with this name. Quarantine entries come before context
+   * directories, and each group is sorted newest first. The order matters, because other nodes request only the first few.
    */
   async listDirectories(context: string): Promise<string[]> {
     const { fs, suffix, directories, quarantine, inUse } = this.options

@@ -15,11 +15,11 @@ export const KeyKind = {
   highestSequence: 0x48,
   /** Suffix: first token of an extent that is complete, fsynced and indexed. Value: the extent's time index. */
   extentMarker: 0x4d,
-  /** Suffix: first token of an extent. Value: the metadata that lets recovery skip the extent until its segment is sealed. */
+  /** Suffix: first token of an extent. Value: its metadata, so that recovery need not rescan it. Used only for the active segment. */
   extent: 0x51,
   /** Suffix: first token of a sealed segment. Value: the expected content of its file. Node-local, so it is neither sent nor backed up. */
   manifest: 0x49,
-  /** No bucket. Value: the scrub progress, or, with the suffix 1, the recorded repair directories. */
+  /** No bucket. Without a suffix, the value is the scrub progress. With the suffix 1, it is the list of repair directories. */
   scrub: 0x4a,
   checkpoint: 0x43,
   /** Bucket: kind and context id. Value: the name of a removed context whose residue has not been erased yet. */

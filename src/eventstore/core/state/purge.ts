@@ -5,8 +5,8 @@ import { bucketRange, contextBucket, firstKeySpace, KeyKind, otherKeySpace, pref
 const PURGE_BATCH = 1000
 
 /**
- * Deletes every key in these key spaces. If a crash interrupts this, the purge is repeated when the context is reopened. Most key spaces
- * are empty at that point, so the scan skips each run of empty key spaces with a single seek.
+ * Deletes every key in these key spaces. Reopening a context repeats its purge, in case a crash interrupted it. Most key spaces are already
+ * empty by then, so the scan skips consecutive empty key spaces with a single seek.
  */
 export async function purgeKeySpaces(
   store: KeyValueStore,
@@ -33,7 +33,7 @@ export async function hasKeys(
   return false
 }
 
-/** Returns the lowest key space within the bounds of `sorted` that has a key of this kind. The result may be absent from `sorted`. */
+/** Returns the lowest key space that has a key of this kind. It may be any value between the first and last elements of `sorted`. */
 async function firstUsed(
   store: KeyValueStore,
   kind: number,
@@ -58,7 +58,7 @@ export async function purgeRange(store: KeyValueStore, { gte, lt }: KeyRange): P
   }
 }
 
-/** Returns the keys in a range. Call it before opening the batch that deletes them, so that a read error cannot leak the batch. */
+/** Returns the keys in a range. To delete them, call this before opening the batch. Otherwise a read error would leak the batch. */
 export async function listKeys(store: KeyValueStore, range: KeyRange): Promise<Buffer[]> {
   const keys: Buffer[] = []
   for await (const [key] of store.iterate(range)) keys.push(key)
@@ -77,9 +77,7 @@ export class KeySpacePurger {
     private readonly keyKinds: readonly number[]
   ) {}
 
-  /**
-   * Deletes both key spaces of a context. Context ids are never reused, so keys that a crash leaves behind waste space but are never read.
-   */
+  /** Deletes both key spaces of a context. If a crash leaves keys behind, they only waste space, because context ids are never reused. */
   async purgeContext(contextId: number): Promise<void> {
     const keySpace = firstKeySpace(contextId)
     await this.purge(keySpace)

@@ -4,7 +4,7 @@ import { ServerError } from '../../../wire/index.js'
 export interface LiveState<State> {
   readonly current: State
   /**
-   * Runs `read`, and retries it if the state was replaced in the meantime, because the result may be incomplete. Rejects with AXONIQ-9000
+   * Runs `read`. If the state is replaced during the read, the result may be incomplete, so the read is retried. Rejects with AXONIQ-9000
    * if the data is corrupt.
    */
   read<T>(read: (state: State) => Promise<T>): Promise<T>
@@ -12,7 +12,7 @@ export interface LiveState<State> {
   readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T>
 }
 
-/** The state that client reads use. During a state transfer's switchover, reads wait and then continue with the new state. */
+/** The state that serves client reads. While a state transfer replaces it, reads wait. They then continue with the new state. */
 export class ReplaceableState<State> implements LiveState<State> {
   #replacing: Promise<void> | undefined
   #refusal: Error | undefined
@@ -36,7 +36,7 @@ export class ReplaceableState<State> implements LiveState<State> {
     return this.#refusal
   }
 
-  /** Rejects all reads from now on. In-flight reads fail too, because the state may be partly deleted and their results incomplete. */
+  /** Rejects all reads from now on. In-flight reads fail too, because a partly deleted state could give them incomplete results. */
   close(message: string): void {
     this.#refusal ??= new ServerError('AXONIQ-6000', message)
   }

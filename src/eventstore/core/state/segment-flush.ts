@@ -51,8 +51,8 @@ export class SegmentFlush {
   }
 
   /**
-   * Waits while the disk is full and more than twice `unwrittenBytesMax` is unwritten. Only a leader can reject appends. A follower keeps
-   * receiving entries, so it must stop applying them and leave them in the journal.
+   * Waits while the disk is full and the unwritten data exceeds twice `unwrittenBytesMax`. A leader limits that data by rejecting appends,
+   * but a follower keeps receiving entries. The follower must therefore stop applying them and leave them in the journal.
    */
   async #awaitDiskSpace(): Promise<void> {
     const { clock, unwrittenBytesMax } = this.options

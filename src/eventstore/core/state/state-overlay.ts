@@ -25,7 +25,7 @@ export interface OverlayItem {
 }
 
 const ENTRY_OVERHEAD_BYTES = 120
-/** Limit for all contexts of a state store together. The store caps its open iterators, and hitting that cap in `prepare` stops a group. */
+/** Shared by all contexts of a state store. The store has a limit on open iterators, and a group stops if its `prepare` hits that limit. */
 const CONCURRENT_RANGES_MAX = 128
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
@@ -83,7 +83,7 @@ export class StateOverlay {
     return this.#slots.run(() => this.#readRange(bucket, range))
   }
 
-  /** Reads the buffer before the store, so that no item is missed if a checkpoint moves it from the buffer to the store meanwhile. */
+  /** Reads the buffer first and the store second. Otherwise an item would be missed if a checkpoint moved it between the two reads. */
   async #readRange(bucket: Buffer, range: OverlayRange): Promise<OverlayItem[]> {
     const inMemory = this.#memoryItems(bucket, range)
     const limit = range.limit ?? Number.POSITIVE_INFINITY

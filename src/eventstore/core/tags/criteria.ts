@@ -8,7 +8,7 @@ export interface Criterion {
   readonly names: readonly Term[]
 }
 
-/** Matches an event that meets any one criterion. An empty list matches every event. No criterion in the list is empty. */
+/** Matches an event that meets at least one criterion. An empty list matches every event. Each criterion has at least one tag or name. */
 export type Criteria = readonly Criterion[]
 
 /** Selects the events at or after token `from` that match the criteria. */
@@ -23,7 +23,7 @@ export interface Condition extends Selection {
   readonly bytes: Buffer
 }
 
-/** How far a condition has been checked. The values are derived from applied entries only, so they mean the same on every member. */
+/** Records how far a condition has been checked. The values depend only on applied entries, so they are valid on every member. */
 export interface CheckProgress {
   /** No event before this token violated the condition. */
   readonly head: number
@@ -31,7 +31,6 @@ export interface CheckProgress {
   readonly tagChanges: number
 }
 
-/** A stored event together with its token. */
 export interface MatchedEvent {
   readonly token: number
   readonly event: Buffer
@@ -41,13 +40,13 @@ export interface MatchedEvent {
 export interface DeletedEvents {
   /** Whether deleted events must be taken into account. False if there are none, or if the context is configured to ignore them. */
   readonly areRelevant: boolean
-  /** Returns an upper bound for the token of the last matching deleted event, or undefined if there is no match at or after `from`. */
+  /** Returns an upper bound for the token of the last deleted event that matches. Returns undefined if none matches at or after `from`. */
   lastMatch(criteria: Criteria, from: number, slicer: TimeSlicer): Promise<number | undefined>
   /** Returns the error for a read that would have included the deleted event at `token`. `subject` describes what is being read. */
   readError(subject: string, token: number): ServerError
 }
 
-/** Protobuf tags (dcb.proto). Conditions and all event requests use the same fields for their position and their criteria. */
+/** Protobuf tags (dcb.proto) of the position and the criteria. They are the same in conditions and in all event requests. */
 const SelectionField = { from: 8, criterion: 18 } as const
 const TAGS_AND_NAMES = 10
 const CriterionField = { name: 10, tag: 18 } as const
@@ -88,7 +87,7 @@ export function encodeAnyTagCondition(from: number, tags: readonly { key: Buffer
   return Buffer.concat([encodeInt64Fields([from], SelectionField.from >>> 3), ...criteria])
 }
 
-/** Estimates an upper bound, in bytes, for the memory that a message and its parsed criteria use, without parsing it. */
+/** Estimates, without parsing a message, the maximum number of bytes that the message and its parsed criteria will occupy in memory. */
 export function selectionBytesMax({ length }: Buffer): number {
   return 2 * length + Math.min(length * OBJECT_BYTES_PER_BYTE, OBJECT_BYTES_MAX)
 }

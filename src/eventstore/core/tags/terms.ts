@@ -15,8 +15,8 @@ const NAME = 26
 const TagField = { key: 10, value: 18 } as const
 
 /**
- * The key of a hidden tag that indexes an aggregate's events by id alone, because aggregate reads do not specify a type. The key is not
- * valid UTF-8, so it cannot collide with an aggregate type.
+ * The key of a hidden tag whose value is the aggregate id. Aggregate reads need this tag because they do not specify an aggregate type. The
+ * key is not valid UTF-8, so it cannot collide with an aggregate type.
  */
 export const AGGREGATE_KEY = Buffer.of(0xff, 0xfe, 0x41)
 
@@ -41,7 +41,7 @@ export function eventTerms(stored: Buffer): Term[] {
   return terms
 }
 
-/** Encodes the term of a tag. Without `key`, it encodes the term of a name, which is also the prefix of all tags with that value. */
+/** Encodes the term of a tag, or of a name if `key` is absent. A name term is also a prefix of every tag term with the same value. */
 export function encodeTerm(value: Buffer, key?: Buffer): Term {
   const end = writeField(value, [0, value.length], 0)
   return SCRATCH.toString('latin1', 0, key === undefined ? end : writeField(key, [0, key.length], end))

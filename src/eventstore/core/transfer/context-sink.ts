@@ -15,7 +15,7 @@ import { decodeManifest, encodeInventory, type TransferManifest } from './manife
 import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
 
-/** The data received so far, staged out of sight of readers. After an interrupted transfer, the data is kept for the next attempt. */
+/** The data received so far, which is not visible to readers yet. After an interrupted transfer, the data is kept for the next attempt. */
 export interface Staging {
   readonly segments: SegmentStaging
   readonly state: StateStaging
@@ -149,9 +149,9 @@ export class ContextSink implements StateSink {
 }
 
 /**
- * Returns the first tokens of the segments that this node accepts as stubs. A member that must store the full segments fetches them later.
- * A stub never replaces one of this node's sealed files, even if that file differs or is corrupt, because the file may be the last copy.
- * The nodes may have different segment boundaries, so a stub that ends within this node's active segment is not accepted either.
+ * Returns the first tokens of the offered segments that this node accepts as stubs. If this node must store the full segments, it fetches
+ * them later. A stub never replaces a local sealed file, even a corrupt or mismatching one, because that file may be the last copy. A stub
+ * is also rejected if it ends within the local active segment, which can happen when the nodes have different segment boundaries.
  */
 function chooseStubs(
   manifest: TransferManifest,

@@ -9,7 +9,7 @@ import { KeySpaceScan } from './key-space-scan.js'
 import { decodeInventory, encodeManifest, MANIFEST_FORMAT_DEFAULT } from './manifest.js'
 
 const CHUNK_BYTES = 512 * 1024
-/** Maximum wait for a file to be verified. It is well below the time after which the receiver gives up on a silent sender. */
+/** Maximum wait for a file to be verified. The sender is silent meanwhile, so this must stay well below the receiver's timeout. */
 const VERIFY_MS_MAX = 5000
 
 /**

@@ -33,7 +33,7 @@ export interface ContextTransferOptions {
 }
 
 const SOURCES_MAX = 4
-/** A state with at most this many bytes of events is considered small, and its transfer does not queue behind large transfers. */
+/** A state is small if its events total at most this many bytes. Transfers of small states do not queue behind large transfers. */
 const SMALL_BYTES_MAX = 4 * 1024 * 1024
 /** How long the staged data of an interrupted transfer is kept for the next attempt. */
 const STAGING_RETENTION_MS = 10 * 60_000
@@ -43,7 +43,7 @@ export class ContextTransfer implements StateTransfer {
   #openSources = 0
   #staging: Staging | undefined
   #sink: ContextSink | undefined
-  /** Lets retention remove local files again. Retention is paused during an incoming transfer, which may reuse those files. */
+  /** Resumes retention. An incoming transfer pauses retention, because it may reuse local files that would otherwise be removed. */
   #releaseOwn = () => {}
   readonly #discards = new Mutex()
   #discardTimer: Timer | undefined
@@ -57,7 +57,7 @@ export class ContextTransfer implements StateTransfer {
     private readonly options: ContextTransferOptions
   ) {}
 
-  /** Enables transfers. Call it once the context is included in checkpoints, which transfers depend on. */
+  /** Enables transfers. They depend on checkpoints, so call this only after the context has been registered with the checkpointer. */
   enable(): void {
     this.#isReady = true
   }

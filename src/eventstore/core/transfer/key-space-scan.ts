@@ -7,9 +7,9 @@ import type { KeyRangeDigest } from './manifest.js'
 
 type Item = readonly [key: Buffer, value: Buffer]
 
-/** Target size of a range. A range ends with the first item that brings it to this size. */
+/** Target size of a range. Items are added to a range until it has reached this size. */
 const RANGE_BYTES = 512 * 1024
-/** Maximum bytes of items in a chunk. The remainder leaves space for the longest key. */
+/** Maximum total size of the items in a chunk. The rest of the chunk is reserved for the range's end key, which may be long. */
 const CHUNK_ITEM_BYTES_MAX = CHUNK_BYTES_MAX - 256 * 1024
 /** A range that has grown beyond this size is sent without comparing its digest. */
 const COMPARED_BYTES_MAX = 4 * RANGE_BYTES

@@ -19,7 +19,7 @@ export interface KeyRangeDigest {
   readonly digest: string
 }
 
-/** The receiver's response to a manifest, which lists the data that it already has. */
+/** The receiver's response to a manifest. It lists the data that the receiver already has. */
 export interface ReceiverInventory {
   /** Number of bytes present for each segment in the manifest. */
   readonly segments: readonly number[]

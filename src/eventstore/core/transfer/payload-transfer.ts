@@ -23,7 +23,7 @@ const NOTHING = Buffer.alloc(0)
 
 /** State transfer for a state machine whose entire state is its small checkpoint payload. Each attempt resends the whole payload. */
 export class PayloadTransfer implements StateTransfer {
-  /** Entry digests are kept for fork detection, because a payload reveals nothing about the entries that produced it. */
+  /** Forks are detected from the digests of recent log entries, because a payload reveals nothing about the history that produced it. */
   readonly recentDigestsMax = 256
   #isReceiving = false
 

@@ -14,7 +14,7 @@ import {
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import type { InstalledSegments } from '../state-schema.js'
 
-/** Subdirectory of a context that holds the files that a rejoining member has brought back from a preserved store. */
+/** Subdirectory of a context's directory. When a node rejoins the context, the files of its preserved store are kept here for reuse. */
 export const RETURNED_DIRECTORY = 'returned'
 
 const INCOMING = 'incoming-'
@@ -23,15 +23,15 @@ export function stagingDirectoryName(number: number): string {
   return INCOMING + number
 }
 
-/** Returns the number of the next staging directory. It differs from the number of the directory that the checkpoint refers to. */
+/** Returns the number for the next staging directory. The checkpoint may still refer to the previous one, so that number is not reused. */
 export function nextStagingNumber(installed: InstalledSegments | undefined): number {
   return installed === undefined ? 1 : Number(installed.directory.slice(INCOMING.length)) + 1
 }
 
 /**
- * Moves the files of an installed state into the context's directory, and removes the event files that do not belong to that state. If the
- * new state has only stubs for some of an old file's events, that file is quarantined rather than deleted. The stored checkpoint has
- * already committed the state, so this is idempotent and safe to retry after a crash.
+ * Moves the files of an installed state into the context's directory, and removes the event files that do not belong to that state. An old
+ * file is quarantined rather than deleted if the new state has only stubs for some of its events. The checkpoint for the new state is
+ * already durable, so this is idempotent and safe to retry after a crash.
  */
 export async function finishInstall(
   location: ReplicaDirectory,
@@ -51,7 +51,8 @@ export async function finishInstall(
 
   const own = await tokensIn('')
   const retained = new Set(installed.segments.filter(segment => !arriving.has(segment)))
-  // Retention deletes the segments before the state. Those after it are newer than the install, and the log may have lost their events.
+  // Only segments within the installed token range are removed. Earlier segments are left to retention. Later segments were written after
+  // the install, and must stay because the log may have lost their events.
   const isOutgoing = (segment: number) =>
     arriving.has(segment) ||
     (!retained.has(segment) && segment >= installed.segments[0]! && segment < segments.nextToken)

@@ -26,7 +26,6 @@ export interface SegmentStagingOptions extends ContextOptions {
   readonly ownDirectory?: string | undefined
 }
 
-/** A file in the staging directory. */
 interface StagedFile {
   length: number
   /** Set once the whole file has been verified against this summary. */
@@ -44,7 +43,7 @@ export class SegmentStaging {
   readonly #distrusted = new Set<number>()
   /** The segments of the incoming state. */
   offered: readonly SegmentSummary[] = []
-  /** Manifest indexes of the segments that need no data, because this node has an identical sealed file or has written a stub. */
+  /** The segments that the peer need not send, by index in the manifest. For each, this node has an identical sealed file or a new stub. */
   #own = new Set<number>()
   /** First tokens of the stubs in the staging directory. */
   readonly #stubs: number[] = []
@@ -98,7 +97,7 @@ export class SegmentStaging {
     return this.offered.every((segment, manifestIndex) => this.#isPresent(segment, manifestIndex))
   }
 
-  /** Returns whether the received state is known to contain every byte of a local segment, because it reused or extended that segment. */
+  /** Returns true if the transfer reused or extended a local segment, which proves that the received state contains all of its bytes. */
   continues(mine: SegmentSummary): boolean {
     if (this.offered.some(offered => isSameSegment(offered, mine))) return true
     const staged = this.#staged.get(mine.segment)
@@ -190,8 +189,8 @@ export class SegmentStaging {
   }
 
   /**
-   * Truncates a staged file to the records of the offered segment. The segment may have had a different length in an earlier attempt, but
-   * the shorter version is always a prefix of the longer one.
+   * Truncates a staged file to the records of the offered segment. An earlier attempt may have offered the segment with a different length.
+   * Truncating is safe because the shorter version is always a prefix of the longer one.
    */
   async #truncateTo(offered: SegmentSummary, staged: StagedFile): Promise<void> {
     staged.verified = undefined

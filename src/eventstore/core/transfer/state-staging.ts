@@ -9,7 +9,7 @@ import type { KeyRangeDigest } from './manifest.js'
 const START = Buffer.alloc(0)
 const ZERO = Buffer.alloc(1)
 
-/** Stages the keys of an incoming state in a key space that is not being read. */
+/** Stages the keys of an incoming state in the context's unused key space. */
 export class StateStaging {
   /** The ranges that this transfer has received or reused, in key order. */
   #done: KeyRangeDigest[] = []
@@ -75,7 +75,7 @@ export class StateStaging {
     this.#done.push({ start, end, digest: rangeDigest(items) })
   }
 
-  /** Deletes all previously staged keys in `(start, end]`, including keys in ranges that an interrupted attempt partly replaced. */
+  /** Deletes all previously staged keys in `(start, end]`, even those of ranges that an interrupted attempt only partly replaced. */
   async #removeEarlier(start: Buffer, end: Buffer): Promise<void> {
     while (this.#nextEarlier < this.#earlier.length && !isAbove(this.#earlier[this.#nextEarlier]!, end))
       this.#nextEarlier++
