@@ -14,12 +14,12 @@ export interface DirectoryLockOptions {
 }
 
 const INTERVAL_MS = 1500
-/** Grace period after a takeover. If the previous holder was only paused, it has time to notice the lost lock on renewal and exit. */
+/** Grace period after a takeover. If the previous holder was only paused, its next renewal detects the takeover, and it exits. */
 const HANDOVER_INTERVALS = 1.5
 
 /**
  * Prevents two processes from writing to the same directory. If the holder's pid shows that it has exited, the lock is taken over at once.
- * A holder in another container or on another machine cannot be checked by pid, so it loses the lock when it stops renewing it.
+ * A holder in another container or on another machine cannot be checked by pid, so its lock is taken over when the renewals stop.
  */
 export class DirectoryLock {
   readonly #intervalMs: number
@@ -92,7 +92,7 @@ export class DirectoryLock {
     this.options.onLost(new Error(message))
   }
 
-  /** A failed renewal does not mean that the lock is lost. After a takeover, the new holder gives this process time to notice and exit. */
+  /** Not fatal: a failed renewal does not mean that the lock is lost. Even after a takeover, the new holder waits for a grace period. */
   #onRenewalFailure(error: unknown): void {
     if (this.#timer === undefined || this.#hasWarned) return
     this.#hasWarned = true

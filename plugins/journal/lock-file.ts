@@ -5,7 +5,7 @@ import { currentProcessIdentity, isRunning, type ProcessIdentity, parseIdentity 
 
 export interface LockFileOptions {
   readonly intervalMs: number
-  /** Called before waiting `MISSED_RENEWALS_MAX` intervals for a `holder` that may still be running. */
+  /** Called when `holder` may still be running, before `acquire` waits `MISSED_RENEWALS_MAX` intervals for it to renew the lock. */
   readonly onWait: (holder: string) => void
 }
 
@@ -27,8 +27,8 @@ interface LockState {
 }
 
 /**
- * A lock file that names its holder. It relies only on exclusive file creation, because network shares support neither hard links nor Unix
- * locks, and allow only a file's owner to set its timestamps.
+ * A lock file that identifies its holder. It relies only on exclusive file creation, because network shares support neither hard links nor
+ * Unix locks. They also let only the owner of a file set its timestamps.
  */
 export class LockFile {
   readonly #id = randomUUID()
@@ -41,8 +41,8 @@ export class LockFile {
   ) {}
 
   /**
-   * Acquires the lock, or throws `LockInUseError` if another process holds it. Returns true if the lock was taken over from a holder in
-   * another container or on another machine that stopped renewing it. Such a holder may be dead or merely paused.
+   * Acquires the lock, or throws `LockInUseError` if another process holds it. Returns true if the previous holder stopped renewing the
+   * lock but ran in another container or on another machine. Such a holder may be dead or merely paused.
    */
   async acquire(): Promise<boolean> {
     this.#self = await currentProcessIdentity()
@@ -62,7 +62,7 @@ export class LockFile {
     const file = await open(this.path, 'r+').catch(ignoreMissing)
     if (file === undefined) return false
     try {
-      // Read and write through one handle, so that a new file that another process has created at this path is never overwritten.
+      // Read and write through the same handle. If another process has replaced the file in between, its new file is not overwritten.
       if (!this.#isOwn(await file.readFile('utf8'))) return false
       this.#renewals++
       await file.write(this.#text(), 0)
@@ -89,7 +89,7 @@ export class LockFile {
     } finally {
       await file.close()
     }
-    // Another process may remove a lock file that stays empty for a whole interval, so a slower write does not count as acquiring the lock.
+    // Another process may remove a lock file that stays empty for a whole interval. If the write took that long, the attempt fails.
     const wasQuick = performance.now() - startMs < this.options.intervalMs
     return wasQuick && this.#isOwn((await this.#read())?.text ?? '')
   }
@@ -113,7 +113,7 @@ export class LockFile {
     return true
   }
 
-  /** Removes a stale lock file while holding a second lock, so that a slow process cannot remove a lock that was just re-created. */
+  /** Removes a stale lock file. A second lock guards the removal, so that a slow process cannot remove a lock that was just re-created. */
   async #remove(stale: LockState): Promise<void> {
     const removal = new LockFile(`${this.path}.removal`, this.options)
     await removal.acquire()

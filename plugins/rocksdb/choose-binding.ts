@@ -18,7 +18,7 @@ export interface ChooseBindingOptions {
 
 export interface BindingChoice {
   readonly installed: InstalledBinding
-  /** The reason why each earlier candidate was skipped. */
+  /** For each more preferred binding, the reason why it was skipped. */
   readonly skipped: readonly string[]
 }
 

@@ -1,6 +1,6 @@
 import type { EngineBatch, Entry } from './engine.js'
 
-// A store's `batch` and `iterate` methods are synchronous. These proxies stand in for their results while the engine is being reopened.
+// A store's `batch` and `iterate` methods are synchronous, so they use these proxies while the engine is being reopened.
 
 /** Buffers changes until an engine is available. */
 export class DeferredBatch implements Omit<EngineBatch, 'write'> {
@@ -26,7 +26,10 @@ export class DeferredBatch implements Omit<EngineBatch, 'write'> {
   }
 }
 
-/** Returns a proxy for an iterator that is still opening. An async generator would fail to close an iterator that was never read. */
+/**
+ * Returns a proxy for an iterator that is still being opened. It is not an async generator, because a generator that is never read would
+ * not close the underlying iterator.
+ */
 export function deferredIterator(
   opening: Promise<Required<Pick<AsyncIterator<Entry>, 'next' | 'return'>>>
 ): AsyncIterableIterator<Entry> {

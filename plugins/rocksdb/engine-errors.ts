@@ -8,8 +8,8 @@ import {
 type FailureKind = 'damaged' | 'locked' | 'full'
 
 /**
- * `rocksdb` 5 has no error codes, and no binding has a code for a full disk, so these errors can be recognized only by the status text in
- * the message. No other code depends on message texts.
+ * Patterns that classify an error by its message. They are needed because `rocksdb` 5 has no error codes, and no binding has an error code
+ * for a full disk. Nothing else depends on the text of error messages.
  */
 const STATUS_TEXTS: readonly (readonly [RegExp, FailureKind])[] = [
   [/(^|: )IO error: .*(No space left on device|Disk quota exceeded)/s, 'full'],

@@ -16,8 +16,8 @@ export interface EngineSessionOptions extends OpenedEngine {
 }
 
 /**
- * Wraps an engine from open to close. Tracks in-flight calls, because closing an engine during a call can crash the process. Also verifies
- * the checksums of returned values and translates engine errors.
+ * Wraps an engine for as long as it is open. Tracks in-flight calls, because closing an engine during a call can crash the process. Also
+ * verifies the checksums of returned values and translates engine errors.
  */
 export class EngineSession {
   readonly #iterators = new Set<StoreIterator>()
@@ -97,7 +97,7 @@ export class EngineSession {
     return page.map(([key, stored]) => [key, this.#verify(key, stored)])
   }
 
-  /** Closes an iterator. This is allowed while the session is closing, because `close` calls it for every iterator that is still open. */
+  /** Closes an iterator. Unlike other calls, this one is allowed while the session is closing, because `close` itself needs it. */
   closeIterator(iteration: StoreIterator, iterator: EngineIterator): Promise<void> {
     this.#iterators.delete(iteration)
     if (this.#iterators.size === 0) this.#whenDrained?.()

@@ -19,7 +19,7 @@ import { WriteQueue } from './write-queue.js'
 
 export interface EngineStoreOptions {
   readonly directory: string
-  /** Opens an engine. Called at startup, after the disk has been full, and by `eraseKeyTraces`. */
+  /** Opens an engine. Called at startup, when recovering from a full disk, and by `eraseKeyTraces`. */
   readonly openEngine: () => Promise<OpenedEngine>
   readonly log: Logger
   /** Returns the free space on the directory's disk. */
@@ -78,7 +78,7 @@ export class EngineStore implements KeyValueStore {
   /** Set while the engine is being drained, closed and reopened. */
   #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
-  /** Number of running compactions. Reopening the engine would have to wait for them, blocking all other calls in the meantime. */
+  /** Number of running compactions. The engine is not reopened during one, because all other calls would block until it finished. */
   #compactions = 0
 
   constructor(private readonly options: EngineStoreOptions) {
@@ -157,7 +157,7 @@ export class EngineStore implements KeyValueStore {
     this.stats.iterations++
     if (isEmptyRange(range)) return noEntries()
     if (this.#session !== undefined && this.#reopening === undefined) return this.#session.iterate(range)
-    // Later batches await the same promise and therefore run after the iterator is created, so the iterator does not see them.
+    // The iterator does not see later batches: they await the same promise, so they run only after it has been created.
     return deferredIterator(this.#awaitSession().then(session => session.iterate(range)))
   }
 
@@ -255,7 +255,7 @@ export class EngineStore implements KeyValueStore {
     if (sync) this.stats.syncedBatches++
   }
 
-  /** Starts recovery in the background. The current call still fails, and its caller retries later, as after any disk-full error. */
+  /** Starts recovery in the background. The current call still fails with a disk-full error, and the caller retries later as usual. */
   #recover(): void {
     if (this.#recovery.current !== undefined || performance.now() < this.#nextRecoveryMs) return
     this.#nextRecoveryMs = performance.now() + (this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
@@ -286,7 +286,7 @@ export class EngineStore implements KeyValueStore {
     log.info({ directory }, 'state store accepts writes again after its disk was full')
   }
 
-  /** Synchronous, so that a call made before `close` is already counted as in flight when `close` starts waiting. */
+  /** Must stay synchronous. Otherwise, `close` could miss an earlier call that was not yet counted as in flight. */
   #currentSession(): EngineSession | undefined {
     this.#assertOpen()
     return this.#session

@@ -3,8 +3,8 @@ import type { KeyRange } from '../../src/storage/index.js'
 export type Entry = readonly [key: Buffer, value: Buffer]
 
 /**
- * A promise-based adapter for the subset of a binding that the store uses. An engine validates nothing, and calling a closed engine can
- * crash the process. Only EngineStore calls it, through an EngineSession that tracks whether it is open.
+ * A promise-based adapter for the binding methods that the store uses. An engine validates nothing, and calling a closed engine can crash
+ * the process. EngineStore therefore makes all calls through an EngineSession, which tracks whether the engine is open.
  */
 export interface Engine {
   open(options: EngineOpenOptions): Promise<void>
@@ -30,7 +30,7 @@ export interface EngineBatch {
 }
 
 export interface EngineIterator {
-  /** Returns at most `entriesMax` entries and roughly at most PAGE_BYTES of data, or an empty array at the end. */
+  /** Returns the next page, or an empty array at the end. A page has at most `entriesMax` entries and about PAGE_BYTES of data. */
   next(entriesMax: number): Promise<readonly Entry[]>
   close(): Promise<void>
 }

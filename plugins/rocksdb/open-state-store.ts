@@ -29,7 +29,7 @@ export interface StateStoreOptions {
   readonly platform?: NodeJS.Platform
 }
 
-/** Creates the state store of a node. No file is read and no binding is chosen or loaded until the store is opened. */
+/** Creates the state store of a node. File access and the choice and loading of a binding are deferred until the store is opened. */
 export function createStateStore(options: StateStoreOptions): EngineStore {
   const { directory, fs, log } = options
   return new EngineStore({
@@ -61,8 +61,8 @@ async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
 }
 
 /**
- * Throws if the file system cannot fsync directories. The engine would otherwise fail with an obscure error and be classified as not
- * working. Windows is exempt, because the engines do not fsync directories there.
+ * Throws if the file system cannot fsync directories. Without this check, the probe would fail with an obscure error, and the engine would
+ * take the blame. Windows is exempt, because the engines do not fsync directories there.
  */
 async function requireDirectorySync({
   fs,

@@ -4,8 +4,8 @@ import { appendChecksum } from './value-checksum.js'
 
 /**
  * Maximum size of a batch. Engines build batches in off-heap memory, and have been tested up to this size. The limit is high because a
- * checkpoint is one batch that cannot be split. That batch holds every change that was applied while the previous checkpoint ran or was
- * replayed from the journal, so rejecting it would crash the process on every restart.
+ * checkpoint must be written as a single batch. That batch can hold all changes made during the previous checkpoint, or all changes
+ * replayed from the journal. Rejecting it would crash the process on every restart.
  */
 export const BATCH_BYTES_MAX = 1500 * 1024 * 1024
 

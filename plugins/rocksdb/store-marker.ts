@@ -12,7 +12,7 @@ export interface StoreMarker {
   readonly bindingVersion: string
   readonly engineVersion?: string | undefined
   readonly createdBy: string
-  /** Whether the engine has opened the directory before, in which case its files must exist. */
+  /** Whether the engine has opened the directory before. If so, the engine's files must exist. */
   readonly isInitialized: boolean
 }
 
@@ -33,8 +33,8 @@ export function engineLocation(directory: string): string {
 }
 
 /**
- * Reads and validates the marker. Returns undefined if no engine has used the directory. Throws if there are engine files but no marker,
- * because opening them with the wrong engine or an older version may silently show no data and delete the write-ahead log.
+ * Reads and validates the marker. Returns undefined if no engine has used the directory. Throws if there are engine files but no marker:
+ * the wrong engine, or an older version, could treat the store as empty and silently delete its write-ahead log.
  */
 export async function readMarker(fs: FileSystem, directory: string): Promise<StoreMarker | undefined> {
   const names = await fs.list(directory)

@@ -23,8 +23,9 @@ export async function verifyBinding(
 }
 
 /**
- * The prebuilt binary of `rocksdb` 5.2.1 for Linux with glibc needs no probe. It uses only baseline x86-64 instructions, and every test run
- * loads it on Node 20. On Node 22 and 24 it always aborts, and each probe would leave a core dump.
+ * Returns the built-in result for a binding that needs no probe. The prebuilt binary of `rocksdb` 5.2.1 for Linux with glibc is known to
+ * work on Node 20: it uses only baseline x86-64 instructions, and every test run loads it. On Node 22 and 24 it always aborts, and each
+ * probe would leave a core dump.
  */
 function knownResult(
   { binding, version, isPrebuilt }: InstalledBinding,

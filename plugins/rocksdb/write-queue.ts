@@ -2,8 +2,8 @@ import { Mutex } from '../../src/kernel/index.js'
 import { StorageBusyError } from '../../src/storage/index.js'
 
 /**
- * Serializes writes. After a failed write, it rejects all further writes until `clearFailure` is called. Otherwise `rocksdb` 5 would append
- * new records behind the torn record in its write-ahead log and acknowledge them, but lose them all at the next startup.
+ * Serializes writes. After a write fails, all further writes are rejected until `clearFailure` is called. Otherwise, `rocksdb` 5 would
+ * append new records after the torn record in its write-ahead log. It would acknowledge those records, but lose them at the next startup.
  */
 export class WriteQueue {
   readonly #mutex = new Mutex()

@@ -1,6 +1,6 @@
 /**
- * A shared size limit for per-context caches. When their total size exceeds the limit, the least recently updated caches are cleared, but
- * never the one that is being updated. Each cache is identified by the function that clears it.
+ * A size limit that is shared by per-context caches. When their total size exceeds the limit, the least recently updated caches are
+ * cleared. The cache that is currently being updated is never cleared. Each cache is identified by its `clear` callback.
  */
 export class CacheBudget {
   readonly #sizes = new Map<() => void, number>()

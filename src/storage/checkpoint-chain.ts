@@ -33,14 +33,14 @@ const RECORD_KEY = 0
 const PAYLOAD_KEY = 1
 
 /**
- * Numbers checkpoints and links each one to its predecessor, to detect a store that opens cleanly but has lost a batch. Records are
- * immutable, because a later batch that rewrote a record could hide the loss of the batch that created it. Only the payload of the newest
+ * Detects a store that opens cleanly but has lost a batch. Each checkpoint writes a numbered record that links to the previous record.
+ * Records are never rewritten, because a rewrite could hide the loss of the batch that created the record. Only the payload of the newest
  * checkpoint is stored, and the newest record holds its checksum.
  *
  * The chain cannot detect the loss of the *most recent* batches. The journal detects that case, because it no longer has the entries that
  * those checkpoints covered.
  *
- * Keys: the prefix, followed by 0 and the u64 number for a record, or by 1 for the payload.
+ * The key of a record is the prefix, a 0 byte and the u64 checkpoint number. The key of the payload is the prefix and a 1 byte.
  */
 export class CheckpointChain {
   readonly #recordsMax: number
@@ -69,8 +69,8 @@ export class CheckpointChain {
   }
 
   /**
-   * Adds the next checkpoint to the batch that holds its changes. Write the batch and call `markWritten` before the next `append`. If the
-   * write fails, the next `append` reuses the number.
+   * Adds the next checkpoint to `batch`, which holds the checkpoint's changes. The caller must write the batch and call `markWritten`
+   * before the next `append`. If the write fails, the next `append` reuses the checkpoint number.
    */
   append(batch: KeyValueBatch, payload: Buffer): void {
     assert(this.#isOpen, 'the checkpoint chain must be opened before appending')

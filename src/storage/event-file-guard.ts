@@ -7,15 +7,14 @@ import type { SegmentCheckpoint } from './segments/types.js'
 // This is the only module that unlinks, truncates or replaces event files. The rest of the event store uses a file system that rejects
 // those operations (`protectEventFiles`). Data is quarantined unless there is evidence that it can safely be destroyed (ADR 25).
 
-/** The justification for destroying event data. */
 export type Justification =
   /** The file is in the staging directory of a state transfer, so it was never part of a replica. */
   | { readonly kind: 'staging' }
   /** The data lies beyond this checkpoint, and the journal has been verified to contain it. */
   | { readonly kind: 'journaled'; readonly checkpoint: SegmentCheckpoint }
-  /** Verified, fsynced files on this node hold the same records, or those records after a committed transformation. */
+  /** Other files on this node, verified and fsynced, hold the same records or the result of a committed transformation of them. */
   | { readonly kind: 'successor' }
-  /** `nodes` are required to retain this token range, and each has just verified its replica of the range. */
+  /** The `nodes` that must retain this token range have each just verified their own replica of it. */
   | { readonly kind: 'attested'; readonly nodes: readonly string[]; readonly required: number }
   /** The file ends before `nextToken`, and a committed entry has deleted all events before `deletedBefore`. */
   | { readonly kind: 'expired'; readonly nextToken: number; readonly deletedBefore: number }
@@ -28,7 +27,7 @@ type Operation =
   | { readonly kind: 'unlink' | 'replace'; readonly path: string }
   | { readonly kind: 'truncate'; readonly path: string; readonly length: number }
 
-/** Matches the name of the subdirectory of a replica in which a state transfer stages its files. */
+/** Matches the name of a state transfer's staging directory, which is a subdirectory of the replica's directory. */
 export const STAGING_DIRECTORY = /^incoming-\d+$/
 
 const unprotectedFileSystems = new WeakMap<FileSystem, FileSystem>()
@@ -56,7 +55,6 @@ export function truncateEventFile(file: OpenFile, length: number, evidence: Just
   return (unprotectedFiles.get(file) ?? file).truncate(length)
 }
 
-/** Returns whether the evidence justifies the operation. */
 export function isJustifiedBy(evidence: Justification, operation: Operation): boolean {
   switch (evidence.kind) {
     case 'staging':
@@ -80,8 +78,8 @@ export function isJustifiedBy(evidence: Justification, operation: Operation): bo
 }
 
 /**
- * Returns a view of the file system that protects segment files with this suffix. It rejects any attempt to unlink, truncate or rename over
- * such a file, or to rename it to a name that is not a segment name. Only the functions in this module can bypass the protection.
+ * Returns a view of the file system that protects segment files with this suffix. A protected file cannot be unlinked, truncated or
+ * replaced by a rename. It can be renamed only to another segment name. Only the functions in this module can bypass the protection.
  */
 export function protectEventFiles(fs: FileSystem, suffix: string): FileSystem {
   const isEventFile = (path: string) => parseSegmentFileName(basename(path), suffix) !== undefined

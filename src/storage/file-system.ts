@@ -2,11 +2,11 @@ import { token } from '../kernel/index.js'
 import { FileNotFoundError } from './storage-errors.js'
 
 /**
- * File access for the journal and the event segments. The server uses `NodeFileSystem`, plugins can replace it, and tests use an
- * implementation that loses, tears and reorders writes that were not fsynced.
+ * File access for the journal and the event segments. The server uses `NodeFileSystem` unless a plugin replaces it. Tests use an
+ * implementation in which writes can be lost, torn or reordered until they are fsynced.
  *
- * `open` must reject with `FileNotFoundError` when the mode is `read` or `write` and the file, or a parent directory, does not exist. Use a
- * different error for every other failure, such as denied access, because callers treat a missing file as an expected case.
+ * In `read` and `write` mode, `open` must reject with `FileNotFoundError` if the file or a parent directory does not exist. Use a different
+ * error for every other failure, such as denied access, because callers treat a missing file as an expected case.
  */
 export interface FileSystem {
   /** Opens a file. The file must exist for `read` and `write`, and must not exist for `create`. Every mode allows reading. */
@@ -27,7 +27,7 @@ export interface FileSystem {
   syncDirectory(path: string): Promise<boolean>
   /** Returns the number of bytes available to an unprivileged user on the file system that contains `path`. */
   freeBytes(path: string): Promise<number>
-  /** Creates the hard link `to`, which must not exist. A file system without hard links rejects the call or omits this method. */
+  /** Creates a hard link at the path `to`, which must not exist. A file system without hard links rejects the call or omits this method. */
   link?(from: string, to: string): Promise<void>
   /**
    * Resolves all symbolic links in a path. Returns undefined if the target does not exist. A file system without symbolic links omits this

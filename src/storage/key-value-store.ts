@@ -47,9 +47,9 @@ export interface KeyValueStore {
   approximateSize(range: KeyRange): Promise<number>
   compact(range: KeyRange): Promise<void>
   /**
-   * Erases deleted and compacted keys from the engine's own metadata. (RocksDB's `MANIFEST` records the first and last key of every table
-   * that has ever existed.) Other calls may be delayed in the meantime, but do not fail. Resolves to false if the store is busy or low on
-   * disk space; retry later in that case. A store without such metadata omits this method.
+   * Erases keys from the engine's own metadata after they have been deleted and compacted away. (RocksDB's `MANIFEST` records the first and
+   * last key of every table that has ever existed.) Other calls may be delayed in the meantime, but do not fail. Resolves to false if the
+   * store is busy or low on disk space; retry later in that case. A store without such metadata omits this method.
    */
   eraseKeyTraces?(): Promise<boolean>
 }
@@ -61,7 +61,7 @@ export class StoreClosedError extends Error {
   override readonly name = 'StoreClosedError'
 }
 
-/** Maximum key length. It exceeds the longest keys that Myelin stores, which contain an aggregate id of 65,535 bytes. */
+/** Maximum key length. The longest keys that Myelin stores contain an aggregate id of 65,535 bytes, and stay below this limit. */
 export const KEY_BYTES_MAX = 128 * 1024
 
 /** Throws a RangeError if the key is empty or longer than `KEY_BYTES_MAX`. */

@@ -21,13 +21,13 @@ export interface LogEntry {
 /** One group's share of a batch, applied atomically. The entries must be contiguous. */
 export interface GroupAppend {
   readonly group: number
-  /** Replaces all stored entries from the index of the first entry onward (Raft §5.3). Empty if only the hard state changes. */
+  /** These replace all stored entries at or after the first entry's index (Raft §5.3). Empty if only the hard state changes. */
   readonly entries: readonly LogEntry[]
   /** The complete hard state. Without it, a restarted node could forget its vote or its commit index. */
   readonly hardState: HardState
 }
 
-/** The last entry that a group's log no longer needs, because a checkpoint covers it. */
+/** Identifies the last entry that a checkpoint covers. The group's log no longer needs this entry or any earlier one. */
 export interface LogCheckpoint {
   readonly index: number
   readonly term: number
@@ -57,9 +57,9 @@ export interface LogStorage {
   /** Whether the log had never been written to when it was opened. */
   readonly isNew?: boolean
   /**
-   * Recovers the stored log and returns the state of each group. `checkpoints` gives the entries that each group no longer needs.
-   * Corruption that affects only those entries is merely logged. A torn write at the end is discarded. Corruption that is followed by valid
-   * records sets `corruption` on the affected groups.
+   * Recovers the stored log and returns the state of each group. `checkpoints` specifies which entries each group no longer needs.
+   * Corruption in those entries is merely logged, and a torn write at the end is discarded. If other corrupt data is followed by valid
+   * records, `corruption` is set on the affected groups.
    */
   open(checkpoints: ReadonlyMap<number, LogCheckpoint>): Promise<readonly RecoveredGroup[]>
   /**
@@ -68,8 +68,8 @@ export interface LogStorage {
    */
   append(batch: readonly GroupAppend[]): Promise<void>
   /**
-   * Returns the error with which to reject new work while the disk is full, or undefined. Work that is already in flight is still appended
-   * for as long as possible, so that its outcome is known. Each call also triggers a new check for free space.
+   * While the disk is full, returns the error with which callers should reject new work. Otherwise returns undefined. In-flight work is
+   * still appended for as long as possible, so that its outcome is known. Each call also triggers a new check for free space.
    */
   refusal?(): StorageFullError | undefined
   /** Returns the entries from `from` to `to` (inclusive), up to `bytesMax` bytes of data. The first entry is returned even if larger. */
@@ -82,9 +82,9 @@ export interface LogStorage {
   /** Discards the entries up to and including the checkpoint. Files without live records are recycled. */
   dropPrefix(group: number, checkpoint: LogCheckpoint): void
   /**
-   * Starts erasing the bytes of dropped entries and removed groups from the disk. With `group`, that group's current entries are erased
-   * too, once they have been dropped. Poll the returned function until it reports that the erasure is complete. Other groups do not delay
-   * the erasure, and it does not resume after a restart. A log whose dropped entries leave no trace omits this method.
+   * Starts erasing dropped entries and removed groups from the disk. If `group` is given, the erasure also covers that group's current
+   * entries, and waits for them to be dropped. Poll the returned function until it reports that the erasure is complete. Other groups
+   * cannot delay the erasure. An erasure is not resumed after a restart. A log whose dropped entries leave no trace omits this method.
    */
   beginErasure?(group?: number): Promise<() => Promise<boolean>>
   /** Removes a group. Later appends for the group are ignored. */

@@ -1,4 +1,4 @@
-/** Returns the first index from `low` up to `high` (exclusive) whose value is at least `value`, or `high` if there is none. */
+/** Binary search: returns the first index in [`low`, `high`) whose element is at least `value`, or `high` if there is none. */
 export function lowerBound<T extends number | string>(
   sorted: ArrayLike<T>,
   value: T,

@@ -21,7 +21,7 @@ const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT'])
 const MISSING_CODES = new Set(['ENOENT', 'ENOTDIR'])
 /** EBUSY means that another file system is mounted on the directory. */
 const NOT_EMPTY_CODES = new Set(['ENOTEMPTY', 'EEXIST', 'EBUSY'])
-/** Error codes of file systems that cannot fsync directories, such as network shares (EPERM on Windows). Disk failures use other codes. */
+/** These codes mean that directories cannot be fsynced, as on network shares and Windows (EPERM). Disk failures use other codes. */
 const DIRECTORY_SYNC_UNSUPPORTED_CODES = new Set(['EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM'])
 
 /** The `FileSystem` implementation for real disks, based on `node:fs`. */
@@ -242,7 +242,7 @@ export function isDiskFull(error: unknown): boolean {
 
 function translate(path: string, action: string, error: unknown): unknown {
   const { message } = error as NodeJS.ErrnoException
-  // A failed fsync may have lost data, so it must not become a StorageFullError, which callers retry.
+  // Callers retry after a StorageFullError. A failed fsync may have lost data, so it must never be reported as one.
   if (action !== 'sync' && isDiskFull(error)) {
     return new StorageFullError(`The disk that holds ${path} is full: free up some space`, { cause: error })
   }

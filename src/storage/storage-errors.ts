@@ -33,10 +33,10 @@ export class ForkedStateError extends Error {
 export const REPLACE_ADVICE =
   'If all of this node\'s contexts have a leader on another node (check with "myelin contexts" there), it can also rejoin with empty directories: move the old ones aside and keep them until it has caught up. Otherwise it may hold the last replica: delete nothing, and see docs/how-to/recover-a-data-directory.md. A SECONDARY may hold the last copy of old events in either case'
 
-/** Advice for a member that has lost votes or acknowledged entries, and so must never participate under its old member id again. */
+/** Advice for a member that has lost its record of votes or acknowledged entries. It must never use its old member id again. */
 export const REJOIN_ADVICE =
   'Stop this node, move only its journal away, and restart it: it keeps its events and rejoins as a new member'
 
-/** Appended to every suggestion to restore from a backup. A member restored with its old journal would vote as if it had lost nothing. */
+/** Appended to every suggestion to restore from a backup. With an outdated journal, a member would vote unaware that it has lost data. */
 export const RESTORE_ADVICE =
   'A cluster member must be restored without its journal, so that it rejoins as a new member'

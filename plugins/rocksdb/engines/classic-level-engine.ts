@@ -10,7 +10,6 @@ import {
   WRITE_BUFFER_BYTES
 } from '../engine.js'
 
-/** The exports of the `classic-level` package. */
 export interface ClassicLevelLibrary {
   readonly ClassicLevel: new (location: string, options: object) => Database
 }

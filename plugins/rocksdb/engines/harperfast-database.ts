@@ -61,8 +61,9 @@ export function openDatabase({ RocksDatabase }: HarperfastLibrary, location: str
 }
 
 /**
- * The library exchanges keys with native code through one 4 KiB buffer, but an aggregate id can be up to 64 KiB long. This swaps in a
- * buffer that fits both bounds of a range. It relies on the library's internals, so `package.json` pins the version.
+ * The library passes keys to and from native code in a single 4 KiB buffer, but an aggregate id can be up to 64 KiB long. This function
+ * installs a buffer that is large enough for both bounds of a range. It relies on the library's internals, so `package.json` pins the
+ * version.
  */
 function allowLongKeys(store: HarperfastStore): void {
   const small = store.keyBuffer

@@ -20,7 +20,7 @@ const SLICE_BYTES_MAX = 1024 * 1024
 const openLocations = new Set<string>()
 const halfClosedLocations = new Set<string>()
 
-/** After the disk has been full, RocksDB polls for free space every 5 s. Until it finds space, it cannot flush, so closing fails. */
+/** After a disk-full error, RocksDB polls for free space every 5 s. Until it finds some, it cannot flush, so closing fails. */
 const CLOSE_ATTEMPTS_MAX = 100
 const CLOSE_RETRY_MS = 100
 
@@ -48,7 +48,7 @@ export class HarperfastEngine implements Engine {
     openLocations.add(this.#location)
   }
 
-  /** Closing flushes the memtable, which fails on a full disk. The database then stays open until the next `open` finishes closing it. */
+  /** Closing flushes the memtable, which fails on a full disk. The database then stays open, and the next `open` closes it first. */
   async close(): Promise<void> {
     openLocations.delete(this.#location)
     halfClosedLocations.add(this.#location)
@@ -64,7 +64,7 @@ export class HarperfastEngine implements Engine {
     return values
   }
 
-  /** The transaction starts only in `write`, and writes are serialized. Two open transactions with a common key would conflict. */
+  /** Defers the transaction until `write`, where calls are serialized. Two concurrent transactions on the same key would conflict. */
   batch(): EngineBatch {
     const changes: Change[] = []
     return {
@@ -131,7 +131,7 @@ export class HarperfastEngine implements Engine {
 
   /**
    * Empties `changes` while building the transaction, so that a large batch is not held in memory twice. A failed transaction cannot be
-   * aborted. It is released when the store closes the database, which the store does before its next write.
+   * aborted. It is released when the database is closed, which always happens before the next write.
    */
   async #commit(changes: Change[]): Promise<void> {
     const transaction = new this.library.Transaction(this.#database.store, { disableSnapshot: true })
@@ -150,7 +150,7 @@ export class HarperfastEngine implements Engine {
   }
 }
 
-/** The library rejects an empty bound. Keys are never empty, so the smallest possible key is equivalent. */
+/** The library rejects an empty bound. No key is empty, so the smallest non-empty key selects the same range. */
 function lowerBound(gte: Buffer): Buffer {
   return gte.length === 0 ? Buffer.of(0) : gte
 }

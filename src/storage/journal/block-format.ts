@@ -16,7 +16,7 @@ export function fragmentChecksum(serial: number, block: number, type: number, by
   return crc32(bytes, (Math.imul(serial, 0x9e3779b1) ^ Math.imul(block + 1, 0x85ebca6b) ^ type) >>> 0)
 }
 
-/** Returns the bytes left in the block at `position`, or 0 if there is no space for data after a fragment header (the rest is padding). */
+/** Returns the bytes left in the block at `position`. Returns 0 if no data would fit after a fragment header: such a gap is padding. */
 export function bytesLeftInBlock(position: number): number {
   const left = BLOCK_BYTES - (position % BLOCK_BYTES)
   return left <= FRAGMENT_HEADER_BYTES ? 0 : left
@@ -35,7 +35,7 @@ export interface WrittenRecord {
   readonly end: number
 }
 
-/** Encodes the records of one write, which starts at file offset `start`, into `target`. The caller must make `target` large enough. */
+/** Encodes the records of one write into `target`, which must be large enough. `start` is the file offset of the write. */
 export class BlockWriter {
   readonly #target: Buffer
   #length = 0

@@ -8,7 +8,7 @@ import {
 import { RECORD_SERIAL_AT } from './record-format.js'
 
 const TYPE_AT = 6
-/** Offset of the file's serial number within a record's first fragment, unless the block ends before that offset. */
+/** Offset of the file's serial number within a record's first fragment. Does not apply if a block boundary comes before that offset. */
 const SERIAL_AT = FRAGMENT_HEADER_BYTES + RECORD_SERIAL_AT
 const SERIAL_END = SERIAL_AT + 4
 const EMPTY_BLOCK = Buffer.alloc(BLOCK_BYTES)
@@ -38,7 +38,6 @@ export class JournalBlockReader {
     this.#end = start + bytes.length
   }
 
-  /** Reads the record that starts at `position`. */
   read(position: number): ReadResult {
     const fragments: Buffer[] = []
     let at = skipPadding(position)
@@ -84,7 +83,7 @@ export class JournalBlockReader {
     if (from % BLOCK_BYTES === 0) return this.#skipEmptyBlocks(from)
     const { bytes, start } = this
     const blockEnd = Math.min(from - (from % BLOCK_BYTES) + BLOCK_BYTES, this.#end) - start
-    // Every crash recovery has to search the stale records in a recycled file, so use the fast native `indexOf`.
+    // Use the fast native `indexOf`, because every crash recovery has to search through the stale records in a recycled file.
     const serial = Buffer.allocUnsafe(4)
     serial.writeUInt32BE(this.serial)
     const found = bytes.subarray(from - start + SERIAL_AT, blockEnd).indexOf(serial)
@@ -95,7 +94,7 @@ export class JournalBlockReader {
     return this.#skipEmptyBlocks(blockEnd + start)
   }
 
-  /** Skips all-zero blocks, which fill a preallocated file after its last record. Crash recovery searches the whole file. */
+  /** Skips the all-zero blocks at the end of a preallocated file. This speeds up recovery, which searches the whole file. */
   #skipEmptyBlocks(from: number): number {
     let at = from - this.start
     while (

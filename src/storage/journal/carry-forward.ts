@@ -31,23 +31,24 @@ interface Chunk {
 
 const CHUNKS_PER_FILE = 16
 const CHUNK_ENTRIES_MAX = 16_384
-/** Tolerated size of obsolete records, in journal files. This is in addition to an allowance equal to the size of the live data. */
+/** How much obsolete data is tolerated, in journal files. The total allowance is this much plus the size of the live data. */
 const SLACK_FILES = 3
 
 /**
- * Copies the oldest file's live entries to the end of the journal. Otherwise a group that never checkpoints would keep every other group's
- * records on disk (ADR 30). Entries are read in the background, and an append waits for at most one bounded write.
+ * Copies the live entries of the oldest file to the end of the journal, so that the file can be retired. Otherwise, a group that never
+ * checkpoints would keep every other group's records on disk (ADR 30). Entries are read in the background, so an append is delayed by at
+ * most one write of bounded size.
  */
 export class CarryForward {
   carriedBytes = 0
   /** Files below this serial number must be freed, because an erasure is waiting for them. */
   erasingBelow = 0
-  /** Set after a failed round, to avoid a busy loop on a persistent failure. The next checkpoint or erasure poll clears it. */
+  /** Set after a failed round, so that a persistent failure causes no busy loop. Cleared by a checkpoint or by polling an erasure. */
   isPaused = false
-  /** The next round waits until the journal has written this many bytes, so that more bytes are never copied than newly appended. */
+  /** The next round waits until `writer.writtenBytes` reaches this value. This keeps the copy rate at or below the append rate. */
   #notBeforeWrittenBytes = 0
   #warnedAtSerial = 0
-  /** The current round. It stops once it has processed the files that existed when it started, or is no longer needed. */
+  /** The current round. It processes only the files that existed when it started, and stops early if no more copying is needed. */
   #running: Promise<void> | undefined
   #isStopped = false
 
@@ -115,7 +116,10 @@ export class CarryForward {
     return chunks
   }
 
-  /** Reads on into newer files. If the chunk reaches the end of the log, it is written as an ordinary record, readable by release 0.3.0. */
+  /**
+   * Reads consecutive entries from `first` onward, even if they continue in newer files. A chunk that reaches the end of the log can be
+   * written as an ordinary record, which release 0.3.0 can read.
+   */
   async #readChunk(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Chunk> {
     assert(group.runOf(first) !== undefined, `group ${number} pins a record that has no live entries`)
     const { truncations } = group

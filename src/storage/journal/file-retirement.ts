@@ -5,7 +5,7 @@ import { JournalRecord } from './record-format.js'
 
 /** Retires (recycles or removes) journal files that have no live entries, oldest first. */
 export class FileRetirement {
-  /** Whether another run is needed, because a checkpoint may have freed files or an in-flight read has blocked a retirement. */
+  /** Whether another run is needed. Set when a checkpoint may have freed files, or when a file was still being read during the last run. */
   isDue = true
 
   constructor(
@@ -35,7 +35,7 @@ export class FileRetirement {
     return false
   }
 
-  /** Returns the hard state and corruption records that must be rewritten before the file is retired, because no newer file has them. */
+  /** Returns the hard state records and corruption records that exist only in this file. They must be rewritten before it is retired. */
   #recordsToRewrite({ serial }: JournalFile): JournalRecord[] {
     const records: JournalRecord[] = []
     for (const [number, group] of this.groups) {

@@ -5,7 +5,7 @@ import { type EntryRun, type RecordAddress, RunList } from './run-list.js'
 /** The in-memory index of one group's log: the locations and terms of its entries, and its hard state. */
 export class GroupIndex {
   hardState: HardState | undefined
-  /** Message for the operator, set if the group has lost data above its checkpoint and must not continue. */
+  /** Message for the operator. If it is set, the group has lost data above its checkpoint and must not continue. */
   corruption: string | undefined
   /**
    * Whether the journal is intact but the state store is outdated or empty. The operator can still restore the right state store, so this
@@ -16,7 +16,7 @@ export class GroupIndex {
   lastChecksum = 0
   /** Serial number of the file with the newest record. The hard state must be rewritten before that file is retired. */
   newestSerial = 0
-  /** Whether a checkpoint has caused a truncation that no record reflects yet. A record must be written before any file is retired. */
+  /** Whether a checkpoint has truncated the log in memory only. No file may be retired until the truncation has been written. */
   isTruncationUnwritten = false
   /** Number of times the log's suffix was truncated. Entries that were read before a truncation may be stale. */
   truncations = 0
@@ -45,7 +45,7 @@ export class GroupIndex {
     return this.#runs.bytes
   }
 
-  /** The first record with live entries in the oldest file that holds live entries of this group. */
+  /** The group's first live run in the oldest file that it still needs. */
   get oldestRun(): EntryRun | undefined {
     return this.#runs.oldest
   }
@@ -56,8 +56,8 @@ export class GroupIndex {
   }
 
   /**
-   * The hard state to write in a record that supersedes older records. Its commit index is raised to the checkpoint, so that recovery from
-   * an older checkpoint detects that entries are missing, instead of assuming that the group never had any.
+   * The hard state for a record that supersedes older records. The commit index is raised to the checkpoint index. If recovery later starts
+   * from an older checkpoint, it then detects that entries are missing, instead of assuming that the group never had any.
    */
   get hardStateToRewrite(): HardState | undefined {
     const { hardState } = this
@@ -85,7 +85,7 @@ export class GroupIndex {
     this.#runs.dropThrough(this.#checkpoint.index)
   }
 
-  /** Like `relocate`, but for recovery, where the records that these entries were copied from may already be retired. */
+  /** Like `relocate`, but for recovery. The original records of these entries may no longer exist, because their file was retired. */
   restoreCopy(firstIndex: number, count: number, terms: readonly TermRun[], address: RecordAddress): void {
     const last = firstIndex + count - 1
     if (firstIndex < this.firstIndex && this.#conflictsWithCheckpoint(last, terms)) this.#hasConflict = true
@@ -96,7 +96,7 @@ export class GroupIndex {
       .filter((run, i, all) => run.term !== all[i - 1]?.term)
   }
 
-  /** Discards all entries. Used when a record is lost or unusable, because the earlier entries then no longer connect to the later ones. */
+  /** Discards all entries. Called when a record is lost or unusable, which leaves a gap between the earlier and the later entries. */
   discardEntries(): void {
     this.#runs.clear()
     this.#terms = []

@@ -14,9 +14,9 @@ import {
 import type { RecordAddress } from './run-list.js'
 
 /**
- * Rebuilds the group indexes by replaying records in write order, and detects groups that have lost a record. A lost record in the middle
- * breaks the checksum chain, and leaves a gap if it held entries above the checkpoint. The loss of a group's newest record, which holds the
- * hard state, is detected because a later manifest still lists that record.
+ * Rebuilds the group indexes by replaying records in write order, and detects groups that have lost a record. Losing a record in the middle
+ * of the log breaks the checksum chain. It also leaves a gap if the record held entries above the checkpoint. Losing the newest record,
+ * which holds the hard state, is detected because a later manifest still lists that record.
  */
 export class GroupRecovery {
   readonly groups = new Map<number, GroupIndex>()
@@ -125,7 +125,7 @@ export class GroupRecovery {
   }
 }
 
-/** Entries are missing if their records were lost, or if they were dropped after a newer checkpoint than the state store now has. */
+/** Entries can be missing for two reasons: their records were lost, or the state store is older than the checkpoint that dropped them. */
 function missingEntriesMessage(first: number, last: number): string {
   return `entries ${first} to ${last} are missing, and the state store does not contain them`
 }

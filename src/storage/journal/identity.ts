@@ -7,12 +7,12 @@ const FILE_BYTES = 8
 type IdentityOptions = Pick<JournalOptions, 'fs' | 'directory' | 'newIdentity' | 'log'>
 
 /**
- * Returns the journal's identity, creating it if necessary, or 0 if `newIdentity` is not set. The identity is a random number that
- * distinguishes this journal from an empty replacement, which would not know what this node has acknowledged. It is durable before the node
- * acknowledges anything.
+ * Returns the journal's identity, and creates one if necessary. Returns 0 if `newIdentity` is not set. The identity is a random number that
+ * distinguishes this journal from an empty replacement, which would lack the entries that this node has acknowledged. The identity is made
+ * durable before the node acknowledges anything.
  *
- * The file format is `u32 number, u32 checksum`. The journal files also hold the number (`recorded`), so the identity survives the loss of
- * this file.
+ * The identity file contains `u32 number, u32 checksum`. The journal files hold a second copy of the number, passed as `recorded`, so the
+ * identity survives the loss of the identity file.
  */
 export async function loadOrCreateIdentity(options: IdentityOptions, recorded: number): Promise<number> {
   const { fs, directory, newIdentity, log } = options

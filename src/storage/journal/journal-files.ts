@@ -5,15 +5,14 @@ import { SpareFiles } from './spare-files.js'
 
 const NAME = /^(\d{10})\.journal$/
 const CORRUPT_NAME = /^\d{10}\.journal\.damaged$/
-/** A file that was not preallocated is limited to this fraction of the normal size, so that a preallocated file soon replaces it. */
+/** A file that was not preallocated may reach only this fraction of the normal size, so that a preallocated file soon takes over. */
 const GROWING_FILE_FRACTION = 1 / 16
 const GROWING_FILE_BYTES_MIN = 1024 * 1024
 
-/** One open file of the journal. */
 export class JournalFile {
   /** Number of in-flight reads. The file is not retired while there are any. */
   readers = 0
-  /** Offset up to which the file is already allocated. An fsync of data below it does not have to write metadata. */
+  /** The file is already allocated up to this offset. Fsyncing data below the offset requires no metadata write. */
   allocatedTo: number
   /** Whether recovery found corruption in this file. Such a file is set aside for analysis instead of being recycled. */
   isCorrupt = false
@@ -88,7 +87,7 @@ export class JournalFiles {
     return file
   }
 
-  /** Preallocates the next file in the background once the current one is filling up, so an idle server preallocates nothing. */
+  /** Preallocates the next file in the background if the current one is filling up. An idle server thus preallocates nothing. */
   preallocateNext(current: JournalFile, position: number): void {
     if (position * (current.isPreallocated ? 2 : 4) > current.bytesMax) this.#spares.preallocate()
   }
@@ -105,7 +104,7 @@ export class JournalFiles {
     await this.#fs.syncDirectory(this.options.directory)
   }
 
-  /** Removes all retired files, and ensures that files up to and including `serial` are removed rather than kept when they are retired. */
+  /** Removes all retired files. From now on, retiring a file up to and including `serial` also removes it, instead of keeping it. */
   async eraseThrough(serial: number): Promise<void> {
     const { directory } = this.options
     this.#erasedThrough = serial
@@ -115,7 +114,7 @@ export class JournalFiles {
     await this.#fs.syncDirectory(directory)
   }
 
-  /** Returns whether all files below `serial` have been durably removed. Also removes any that a failed retirement left behind. */
+  /** Returns whether all files below `serial` have been durably removed. First removes any such file left over from a failed retirement. */
   async isErasedBelow(serial: number): Promise<boolean> {
     if (this.below(serial).length > 0) return false
     const { directory } = this.options

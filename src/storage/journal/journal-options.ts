@@ -18,7 +18,7 @@ export interface JournalOptions {
   readonly reserveBytes: number
   /** Size of the in-memory buffer that serves reads of the most recent writes. Default: 16 MiB. */
   readonly tailBytesMax?: number
-  /** Number of zero bytes by which a file that was not preallocated is extended ahead of the writes. Default: 256 KiB. */
+  /** If a file was not preallocated, it is zero-filled this many bytes ahead of the writes. Default: 256 KiB. */
   readonly fillBytes?: number
   /** Enables fsyncing small writes on the event loop while the disk is fast. If omitted, every fsync runs in the thread pool. */
   readonly quickSync?: QuickSyncOptions

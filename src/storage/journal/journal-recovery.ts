@@ -12,14 +12,14 @@ import { decodeHeader, RecordKind, recordBody, type WriteAddress } from './recor
 export interface RecoveredJournal {
   readonly groups: Map<number, GroupIndex>
   readonly removed: Set<number>
-  /** Groups that this recovery found to be corrupt, excluding those already recorded as corrupt. */
+  /** Groups in which this recovery found new corruption. Excludes groups whose corruption was already recorded in the journal. */
   readonly corruptGroups: readonly number[]
   /** Offset just past the last valid record of the last file. */
   readonly end: number
   /** Whether the last file has its end marker, which means that the journal was closed cleanly. */
   readonly hasEndMarker: boolean
   readonly lastWrite: WriteAddress
-  /** The journal identity recorded in the newest file that has an identity record, or 0 if there is no such file. */
+  /** The journal identity from the newest identity record, or 0 if no file has such a record. */
   readonly identity: number
 }
 

@@ -18,7 +18,7 @@ export interface JournalWriterDeps {
   readonly files: JournalFiles
   readonly tail: TailRing
   readonly groups: Map<number, GroupIndex>
-  /** Groups that have been removed. Records that are still written for them have no effect. */
+  /** Groups that have been removed. Any further records for these groups have no effect. */
   readonly removed: ReadonlySet<number>
 }
 
@@ -32,7 +32,7 @@ export class JournalWriter {
   identity: JournalRecord | undefined
   /** The first fatal error. Once it is set, nothing more is written. */
   failure: unknown
-  /** Bytes that may still be written while the disk is full, out of the space freed by removing the reserve file. */
+  /** How many more bytes may be written while the disk is full. The space comes from removing the reserve file. */
   #reserveLeft = 0
   readonly #reserve: ReserveFile
   readonly #manifests: ManifestWriter
@@ -56,7 +56,6 @@ export class JournalWriter {
     return this.#policy.syncsInLoop
   }
 
-  /** Serial number of the newest file. */
   get lastSerial(): number {
     return this.#lastSerial
   }
@@ -236,7 +235,7 @@ export class JournalWriter {
   }
 }
 
-/** Extends a file that was not preallocated in large steps, so that few fsyncs have to persist a new file length. */
+/** If the file was not preallocated, extends it with zeros. The steps are large, so that few fsyncs have to persist a new file length. */
 function fillAhead(journalFile: JournalFile, end: number, fillBytes = FILL_BYTES): void {
   if (end <= journalFile.allocatedTo) return
   const to = Math.min(end + fillBytes, journalFile.bytesMax)

@@ -155,7 +155,7 @@ export class Journal implements LogStorage {
     const index = group === undefined ? undefined : this.#groups.get(group)
     const last = await this.#betweenWrites(async () => index?.lastIndex ?? 0)
     let firstClean: number | undefined
-    // Live entries can be copied to a new file at any time, so no file is known to be free of them until they have been dropped.
+    // Wait until the entries to be erased have been dropped. Until then, carry-forward could copy them into the new file.
     const rollOverToCleanFile = async () => {
       const isPresent = index !== undefined && index === this.#groups.get(group!)
       if (firstClean !== undefined || (isPresent && index.holdsUpTo(last))) return
@@ -178,7 +178,7 @@ export class Journal implements LogStorage {
   removeGroup(group: number): void {
     if (!this.#groups.delete(group)) return
     this.#removed.add(group)
-    // If this write fails, either the next complete manifest omits the group, or the next startup finds the group and removes it again.
+    // A failure is harmless. Either the next complete manifest omits the group, or the next startup removes the group again.
     this.#enqueue([JournalRecord.tombstone(group)]).catch((error: unknown) =>
       this.options.log.warn({ group, error }, 'failed to record the removal of a group in the journal')
     )
@@ -285,7 +285,7 @@ export class Journal implements LogStorage {
     }
   }
 
-  /** Finds batches that would leave a gap because an earlier batch was rejected. Recovery would treat such a gap as corruption. */
+  /** Finds batches that would leave a gap in a log, because an earlier batch was rejected. Recovery would treat the gap as corruption. */
   #findGaps(batches: readonly PendingBatch[]): ReadonlyMap<PendingBatch, Error> {
     const gaps = new Map<PendingBatch, Error>()
     const lastIndexes = new Map<number, number>()
@@ -308,7 +308,7 @@ export class Journal implements LogStorage {
     return gaps
   }
 
-  /** Skips late records of removed groups, which would otherwise resurrect those groups. */
+  /** Skips records that were queued for a group that has been removed. Writing them would resurrect the group. */
   #recordsOf(batches: readonly PendingBatch[]): JournalRecord[] {
     const records: JournalRecord[] = []
     for (const batch of batches) {
@@ -337,7 +337,7 @@ export class Journal implements LogStorage {
       )
   }
 
-  /** Handles a failure to recreate the reserve file or retire old files. The next run retries. Write errors go to the callers instead. */
+  /** Handles a failure to recreate the reserve file or to retire files, which is retried later. Append errors go to the callers. */
   #onMaintenanceError(error: unknown): void {
     this.#retirement.isDue = true
     if (this.#writer.failure !== undefined) return

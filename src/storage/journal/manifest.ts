@@ -10,8 +10,8 @@ export interface ManifestItem {
 }
 
 /**
- * The first record of each write. It lists the records that must precede this write, so that recovery can tell which groups lost a record
- * to corruption, even if those groups have written nothing since.
+ * The first record of each write. It lists records that must precede the write. Recovery uses the list to determine which groups have lost
+ * a record, even if those groups have written nothing since.
  */
 export interface Manifest {
   readonly format: number

@@ -22,7 +22,10 @@ const HARD_STATE_BYTES = 18
 const ENTRIES_HEADER_BYTES = HARD_STATE_BYTES + 10
 const ENTRY_HEADER_BYTES = 11
 const INDEX_BYTES = 6
-/** A group number that is never assigned. Older versions attribute a record of unknown kind to the group in its header. */
+/**
+ * The group number in identity records. It is never assigned to a real group, because older versions do not know this record kind and would
+ * attribute the record to that group.
+ */
 const NO_GROUP = 2 ** 32 - 1
 const NO_ENTRIES: readonly LogEntry[] = []
 const NO_BYTES = Buffer.alloc(0)
@@ -62,8 +65,9 @@ export class JournalRecord {
   }
 
   /**
-   * Creates a record for entries that are carried forward. An `entries` record truncates the log after its last entry, so entries that end
-   * before `lastIndex` need a `copy` record instead. It has the same layout plus a trailing `u48 lastIndex`, and keeps later entries.
+   * Creates a record for entries that are carried forward. Replaying an `entries` record truncates the log after the record's last entry.
+   * If the entries end before `lastIndex`, a `copy` record is therefore used, which preserves later entries. A `copy` record has the same
+   * layout, followed by `u48 lastIndex`.
    */
   static carried(
     group: number,
@@ -107,7 +111,7 @@ export interface RecordContext {
   /** Checksum of the group's previous record. */
   readonly previous: number
   readonly write: WriteAddress
-  /** Index of the record's last entry. For a record without entries, the group's last index, which anchors the record in the log. */
+  /** Index of the record's last entry. A record without entries uses the group's last index, which determines its position in the log. */
   readonly lastIndex: number
 }
 

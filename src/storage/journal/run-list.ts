@@ -62,7 +62,7 @@ export class RunList {
     this.#set(this.#end++, firstIndex, count, address)
   }
 
-  /** Inserts a run, replacing whatever covered its indexes. The entries before and after it are unaffected. */
+  /** Inserts a run, which replaces any existing entries at its indexes. Entries at other indexes are unaffected. */
   replace(firstIndex: number, count: number, address: RecordAddress): void {
     const next = firstIndex + count
     const runs = [{ ...address, firstIndex, count }]
@@ -82,7 +82,6 @@ export class RunList {
     for (const [i, run] of runs.entries()) this.#set(from + i, run.firstIndex, run.count, run)
   }
 
-  /** Returns the run that contains an index. */
   find(index: number): EntryRun | undefined {
     const slot = this.#slotAfter(index) - 1
     return slot < this.#head || index > this.#lastIndex(slot) ? undefined : this.#runAt(slot)

@@ -83,7 +83,7 @@ export class SpareFiles {
     await this.#preallocation
   }
 
-  /** Rejects short files, left by an interrupted preallocation, and files enlarged by a huge entry, which would waste space forever. */
+  /** A short file is left over from an interrupted preallocation. An oversized file held a huge entry, and would waste space forever. */
   #isReusable(size: number): boolean {
     const { fileBytes } = this.options
     return size >= fileBytes && size <= fileBytes * 2 && this.#ready.length < SPARES_MAX
@@ -91,7 +91,7 @@ export class SpareFiles {
 
   async #preallocate(): Promise<void> {
     const { fs, directory, fileBytes } = this.options
-    // Event segments and the state store may share this disk, and repeated attempts would leave no space for them.
+    // Event segments and the state store may share this disk. Repeated attempts to preallocate on a nearly full disk would starve them.
     if ((await fs.freeBytes(directory)) < fileBytes * 2) return
     const path = this.#nextPath()
     const file = await fs.open(path, 'create')

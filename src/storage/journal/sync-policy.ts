@@ -10,16 +10,16 @@ export interface QuickSyncOptions {
   readonly afterSends: () => Promise<void>
 }
 
-/** Largest write to fsync inline: one or two disk blocks. Larger writes indicate load, so the event loop has other work to do. */
+/** Maximum size of a write that is fsynced inline: one or two disk blocks. A larger write suggests that the event loop is busy. */
 const QUICK_BYTES_MAX = 4 * 1024
 /** Cooldown after a slow inline fsync, as a multiple of its duration. Slow fsyncs thus block the event loop at most 2% of the time. */
 const COOLDOWN_FACTOR = 50
 const COOLDOWN_MS_MAX = 60_000
 
 /**
- * Decides whether an fsync runs inline or in the thread pool. The pool costs two context switches, which take longer than the fsync itself
- * on a fast disk, but it keeps a slow disk from blocking the event loop. Small writes are therefore fsynced inline as long as that is fast.
- * After a slow fsync, the pool takes over for a cooldown period, which doubles with each consecutive slow inline fsync.
+ * Decides whether an fsync runs inline or in the thread pool. The pool keeps a slow disk from blocking the event loop, but costs two
+ * context switches. On a fast disk, these take longer than the fsync itself, so small writes are fsynced inline. After a slow inline fsync,
+ * the pool takes over for a cooldown period. The period doubles with each consecutive slow inline fsync.
  */
 export class SyncPolicy {
   syncsInLoop = 0

@@ -13,8 +13,8 @@ interface CachedWrite {
 const EVICTED_MAX = 1024
 
 /**
- * A ring buffer with the most recent writes, which are soon read back for replication and for applying. Each write is encoded directly into
- * the ring, so caching it needs no allocation and no copy.
+ * A ring buffer that caches the most recent writes, because their entries are soon read back to be replicated and applied. Each write is
+ * encoded directly into the ring, so caching it needs no allocation and no copy.
  */
 export class TailRing {
   #ring: Buffer | undefined
@@ -24,7 +24,7 @@ export class TailRing {
 
   constructor(private readonly bytesMax: number) {}
 
-  /** Returns a buffer for the next write, evicting the older writes that occupied it. A write larger than the ring gets its own buffer. */
+  /** Returns a slice of the ring for the next write, evicting the older writes in it. A write larger than the ring gets its own buffer. */
   reserve(bytes: number): Buffer {
     if (bytes > this.bytesMax) return Buffer.allocUnsafeSlow(bytes)
     this.#ring ??= Buffer.allocUnsafeSlow(this.bytesMax)
@@ -36,7 +36,7 @@ export class TailRing {
     return this.#ring.subarray(this.#head, this.#head + bytes)
   }
 
-  /** Makes the write in the most recently reserved buffer available to readers. Call this once the write is durable. */
+  /** Makes a write available to readers. `write` must be in the buffer from the last `reserve` call, and must already be durable. */
   commit(serial: number, start: number, write: Buffer): void {
     if (write.buffer !== this.#ring?.buffer) return
     this.#writes.push({ serial, start, at: this.#head, length: write.length })

@@ -20,7 +20,7 @@ interface EncodedRecord {
   readonly length: number
 }
 
-/** Up to this many groups, every manifest lists all groups, so that recovery can tell exactly which groups a corruption affects. */
+/** With at most this many groups, every manifest lists all of them. Recovery can then tell exactly which groups corruption affects. */
 const ALWAYS_COMPLETE_GROUPS = 16
 const COMPLETE_EVERY_BYTES = 64 * 1024
 
@@ -130,8 +130,8 @@ export class ManifestWriter {
 const SCRATCH_BYTES_MAX = 1024 * 1024
 
 /**
- * A reusable buffer that holds each record between encoding it and copying it into a write. Allocating a buffer per record would put
- * pressure on the garbage collector.
+ * A reusable buffer in which each record is encoded before it is copied into the write. Allocating a buffer per record would put pressure
+ * on the garbage collector.
  */
 export class ScratchBuffer {
   #buffer = Buffer.alloc(0)

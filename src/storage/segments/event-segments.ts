@@ -35,7 +35,7 @@ export interface EventSegmentsOptions extends SegmentFilesOptions {
   readonly segmentBytesMax: number
   /** Size of the in-memory tail of recent records. Unwritten records and the newest block stay in memory regardless of this limit. */
   readonly tailBytesMax: number
-  /** Complete extents of the active segment, whose records `open` does not need to visit. */
+  /** Complete extents of the active segment. `open` does not visit the records in these extents. */
   readonly extents?: readonly SegmentExtent[]
   readonly readOffloaded?: OffloadedReader | undefined
   /** Called once if a write or fsync fails. The segments must then be closed and reopened from the last checkpoint. */
@@ -111,8 +111,8 @@ export class EventSegments {
   }
 
   /**
-   * Opens the segments and truncates them to the checkpoint. Visits the active segment's remaining records, except those in `extents`.
-   * Without a checkpoint, nothing was ever confirmed as durable, so the files are removed. Throws, and changes nothing, if the active
+   * Opens the segments and truncates them to the checkpoint. Visits each record of the active segment that is not in `extents`. If there is
+   * no checkpoint, the files are removed, because nothing in them was ever confirmed as durable. Throws, and changes nothing, if the active
    * segment is corrupt below the checkpoint or `extents` does not match the file.
    */
   static async open(
@@ -146,7 +146,7 @@ export class EventSegments {
     return this.#tail.nextToken
   }
 
-  /** First token of the active segment, to which the next record is appended if it fits. */
+  /** First token of the active segment. The next record is appended to that segment if it fits. */
   get activeSegment(): number {
     return this.#list.active.firstToken
   }
@@ -248,8 +248,8 @@ export class EventSegments {
   }
 
   /**
-   * Returns the events whose frames start at the ascending offsets `positions[from]` to `positions[to - 1]`, in the segment that contains
-   * `token`. With `bytesMax`, stops before the first event that does not fit, so the result may be empty.
+   * Reads events by position from the segment that contains `token`. `positions[from]` to `positions[to - 1]` are the offsets of their
+   * frames, in ascending order. With `bytesMax`, stops before the first event that does not fit, so the result may be empty.
    */
   eventsAt(
     token: number,
@@ -333,7 +333,7 @@ export class EventSegments {
     segment.closed = true
     this.options.cache.evictFile(segment.cacheId)
     await this.options.cache.files.close(segment)
-    // Network file systems report failed writes on close. Everything that a checkpoint covers has already been fsynced.
+    // A network file system may report a failed write only on close. Checkpointed data is safe, because it has been fsynced.
     await segment.writer?.close().catch((error: unknown) => this.#writer.fail(error))
     segment.writer = undefined
   }

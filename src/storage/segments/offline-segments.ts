@@ -23,7 +23,7 @@ import type {
   TransactionRecord
 } from './types.js'
 
-/** Identifies a transaction by its log entry. Two stores that share a stamp have the same history up to that point (Raft §5.3). */
+/** Identifies a transaction by its log entry. If two stores have a stamp in common, their histories match up to that point (Raft §5.3). */
 export type TransactionStamp = Omit<TransactionRecord, 'events'>
 
 /** The summary of a segment file, as found by `OfflineSegments.describe`. It is stored as JSON in the manifest of a preserved store. */
@@ -40,8 +40,8 @@ export class OfflineSegments {
 
   /**
    * Fsyncs the data beyond the checkpoint and returns a summary of each file, in token order. `expected` holds the known summaries of
-   * sealed files. If such a file is missing, corrupt or outdated, its expected summary is returned. Any other file with a corrupt footer is
-   * omitted.
+   * sealed files. If one of those files is missing, corrupt or outdated, its known summary is returned instead. A file with a corrupt
+   * footer and no known summary is omitted.
    */
   async describe(
     checkpoint: SegmentCheckpoint,
@@ -65,7 +65,7 @@ export class OfflineSegments {
       }
       const summary = file && (await matchesManifest(this.location.fs, file, valid)) ? found : valid[0]
       if (summary === undefined) continue
-      // A power failure may have torn a footer that no checkpoint had fsynced.
+      // No checkpoint has fsynced this footer, so a power failure may have torn it.
       const isTorn = token >= checkpoint.segment && !(await this.#isIntact(summary))
       if (isTorn) return [...sealed, { ...summary, fileLength: summary.dataLength }]
       sealed.push(summary)

@@ -1,7 +1,7 @@
 import { StorageCorruptionError } from '../storage-errors.js'
 import type { SegmentSummary } from './types.js'
 
-/** A segment that is needed to open a replica is corrupt. The replica stays closed until the file is repaired. */
+/** The replica cannot be opened, because one of the segments that it needs is corrupt. It stays closed until the file is repaired. */
 export class UnreadableSegmentError extends StorageCorruptionError {
   constructor(
     /** The expected content of the file. */

@@ -6,7 +6,7 @@ import type { Segment } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
 import type { SegmentSummary } from './types.js'
 
-/** Returns the summary of a segment, or undefined if its expected content is unknown because its footer is corrupt. */
+/** Returns the summary of a segment. Returns undefined if a corrupt footer has left the expected content unknown. */
 export function summaryOf(segment: Segment): SegmentSummary | undefined {
   const { firstToken, nextToken, dataLength, fileLength, recordsCrc, version } = segment
   if (recordsCrc === undefined) return undefined
@@ -67,7 +67,7 @@ async function hasValidFooter(file: OpenFile, expected: SegmentSummary): Promise
   return isFooterOf(bytes, expected)
 }
 
-/** Returns whether these bytes, which are everything after the records, are the intact footer of the expected segment. */
+/** Returns whether `bytes` is the intact footer of the expected segment. `bytes` must be everything that follows the records. */
 export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
   const trailer = decodeTrailer(bytes, expected.fileLength)
   return (

@@ -8,7 +8,7 @@ import { EXTENT_BYTES, type SegmentExtent } from './format/segment-extent.js'
 import type { Corruption, SegmentDirectory, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
-/** How many reads of an offloaded segment are retried after corrupt data. Further reads fail, but still rotate to the next member. */
+/** Retry limit for reads of an offloaded segment that return corrupt data. Beyond it, such a read fails but still switches members. */
 const CORRUPT_READ_RETRIES_MAX = 16
 /** Temporary name of a stub or a fetched segment until it is complete. */
 export const REPLACEMENT_FILE = 'segment.replacement'
@@ -30,7 +30,7 @@ export class Segment {
   sealed = false
   /** Whether the local file is a stub, so that reads go to another node. */
   isOffloaded = false
-  /** `OffloadedRead.firstReplica` for the next read, and for the last one that completed. */
+  /** The value of `OffloadedRead.firstReplica` for the next read. `lastReplica` is the value that the last completed read used. */
   nextReplica = 0
   lastReplica = 0
   #corruptReads = 0
@@ -48,7 +48,7 @@ export class Segment {
   patched: Promise<unknown> | undefined
   /** The block index, or undefined if it must be loaded from the fsynced footer. */
   index: BlockIndex | undefined
-  /** File offset from which this process has written or scanned the file, so that the data is probably in the page cache. */
+  /** Data from this offset onward was written or scanned by this process, so it is probably in the page cache. */
   recentFrom = Number.POSITIVE_INFINITY
   /** Whether reads are no longer allowed. */
   closed = false
@@ -57,7 +57,7 @@ export class Segment {
   /** Number of bytes that have been written to the file. */
   written = 0
   readonly chain = new ChecksumChain()
-  /** The records' checksum from the footer, for a segment that was already sealed at startup. Undefined if that footer is corrupt. */
+  /** The checksum over all record headers, for a segment that was loaded from disk as sealed. Undefined if its footer is corrupt. */
   footerCrc: number | undefined
   /** First token of the current extent. The next record belongs to it, unless that record starts a new extent. */
   extent: number
@@ -162,7 +162,7 @@ export class Segment {
     return this.records > 0 || !this.sealed ? this.chain.value : this.footerCrc
   }
 
-  /** The token below which all events are in complete blocks that have been fully written to the file. */
+  /** All events before this token are in complete blocks that have been fully written to the file. */
   get readableToken(): number {
     if (this.sealed && this.written >= this.dataLength) return this.nextToken
     const block = this.index!.blockOfPosition(this.written)

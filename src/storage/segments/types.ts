@@ -1,6 +1,5 @@
 import type { FileSystem } from '../file-system.js'
 
-/** The directory and file name extension of a context's segments. */
 export interface SegmentDirectory {
   readonly fs: FileSystem
   readonly directory: string
@@ -71,8 +70,8 @@ export interface SegmentSummary {
 /** The expected content of a sealed segment file. */
 export interface ManifestEntry extends SegmentSummary {
   /**
-   * Id of the first transaction, which distinguishes a later version of the segment from another context's file. Absent if the file could
-   * not be read when the entry was created.
+   * Id of the first transaction. It shows whether a file that differs from this entry is a later version of the segment or belongs to
+   * another context. Absent if the file could not be read when the entry was created.
    */
   readonly firstTransaction?: string | undefined
 }
@@ -105,11 +104,11 @@ export interface OffloadedRead {
 /** Fills the request's `target` from another node, or rejects. */
 export type OffloadedReader = (read: OffloadedRead) => Promise<void>
 
-/** Replacement content for events that readers must already see, although the files have not been rewritten yet. */
+/** Corrections that readers must apply to events until the files have been rewritten. */
 export interface EventOverlay {
   /** Returns false if no event with `from` ≤ token < `to` needs a correction. */
   covers(from: number, to: number): boolean
-  /** Returns the leading events of the run, at least one, with corrections applied. */
+  /** Applies the corrections to the run. May return only a prefix of the run, but always returns at least one event. */
   correct(run: EventRun): Promise<Buffer[]>
 }
 
@@ -127,7 +126,6 @@ export interface CorruptRegion {
   readonly remainingFrames: number
 }
 
-/** Describes the corruption in a segment file. */
 export interface Corruption {
   readonly reason: string
   /**
@@ -158,17 +156,17 @@ export interface RepairCoordinator {
 export const RECORDS_BYTES_MAX = 256 * 1024
 
 /**
- * Provides raw records by token, regardless of segment boundaries. Nothing that it returns is verified. It returns an empty buffer if it
- * lacks the data or is unreachable.
+ * Provides raw records by token, regardless of segment boundaries. The data is not verified. A source returns an empty buffer if it lacks
+ * the data or is unreachable.
  */
 export interface RecordSource {
   /**
-   * Set if the files do not belong to a replica, and so may contain a different history or erased content. A `spare` source is used only if
-   * a checksum can verify the result. A `named` source was specified by an operator. It is always tried, and is rejected if a checksum does
-   * not match.
+   * Set if the files do not belong to a replica. Such files may contain a different history or erased content. A `spare` source is used
+   * only if a checksum can verify the result. A `named` source was specified by an operator. It is always tried, and is rejected if a
+   * checksum does not match.
    */
   readonly origin?: 'spare' | 'named' | undefined
-  /** Returns at most `length` bytes, starting `offset` bytes into the record whose first event has this token. */
+  /** Returns at most `length` bytes. Reading starts `offset` bytes into the record that begins with `token`. */
   records(token: number, offset: number, length: number): Promise<Buffer>
   /** Returns the encoded shift table for a rewritten segment with this token range. */
   shifts(expected: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer>

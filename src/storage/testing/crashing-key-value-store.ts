@@ -12,7 +12,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
   #synced = 0
   #crashes = 0
 
-  /** Returns a handle for one run of a simulated process. The process's timers may outlive a crash, but their later writes are lost. */
+  /** Returns a handle for one run of a simulated process. If a timer of that process fires after a crash, its writes are lost. */
   attach(): KeyValueStore {
     const crashes = this.#crashes
     return {

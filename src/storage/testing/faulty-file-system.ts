@@ -43,8 +43,8 @@ export interface FaultyFileSystemOptions {
 }
 
 /**
- * An in-memory file system for fault injection. In a simulated power failure, writes that were not fsynced are lost, torn or reordered, and
- * files whose directory was not fsynced may disappear. It can also fail operations, run out of space and corrupt stored data.
+ * An in-memory file system for fault injection. In a simulated power failure, writes that were not fsynced are lost, torn or reordered. A
+ * file may also disappear if its directory was not fsynced. Tests can also make operations fail, fill the disk, and corrupt stored data.
  */
 export class FaultyFileSystem implements FileSystem {
   readonly #random: SeededRandom
@@ -220,7 +220,7 @@ export class FaultyFileSystem implements FileSystem {
     const isGone = (directory: string) =>
       dirname(directory) === path && this.#pathsBelow(directory).length === 0
     const due = new Set<DirectoryChange>()
-    // When a rename becomes durable, so must the creation of its source. Otherwise the file could reappear under its old name.
+    // Making a rename durable must also make the creation of the source file durable. Otherwise, the old name could reappear.
     const sources = new Set<string>()
     for (const change of this.#unsynced.toReversed()) {
       const target = change.kind === 'rename' ? change.to : change.path

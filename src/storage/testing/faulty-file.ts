@@ -1,6 +1,6 @@
 import type { SeededRandom } from './seeded-random.js'
 
-/** The unit in which the simulated disk writes. */
+/** The simulated disk writes in units of this size. */
 const SECTOR_BYTES = 512
 const TORN_SECTOR_SHARE = 0.1
 

@@ -9,7 +9,7 @@ export interface LogUnderTest {
   remove(): Promise<void>
 }
 
-/** Defines a test whose check runs on the open log and, if the log is persistent, again after a restart with these checkpoints. */
+/** Defines a test that runs its check on the open log. A persistent log is then reopened with `checkpoints` and checked again. */
 type AlsoAfterRestart = (
   name: string,
   write: (log: LogStorage) => Promise<unknown>,

@@ -3,7 +3,7 @@ import type { TransactionRecord } from '../types.js'
 import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { RECORD_HEADER_BYTES } from './record-header.js'
 
-/** Target block size. A block ends at the first frame or record that starts at least this many bytes after the start of the block. */
+/** Target block size. Once a block has reached this size, it ends at the next frame or record boundary. */
 export const BLOCK_BYTES = 128 * 1024
 
 /** Size of a block index entry: `u32 position, u32 token relative to the start of the segment, u32 remainingFrames`. */

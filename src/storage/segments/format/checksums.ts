@@ -4,8 +4,8 @@ import { crc32OfEight } from './short-crc32.js'
 const CHAIN_SEED = 0x6c796500
 
 /**
- * A running checksum over 8-byte fields. Computed over a record's frame headers (length and checksum), it protects the events and their
- * order without rereading their bytes. Computed over the checksums in a segment's record headers, it protects the whole segment.
+ * A running checksum over 8-byte fields. For a record, the fields are its frame headers (length and checksum), which protects the events
+ * and their order without rereading them. For a segment, the fields are the checksums in its record headers.
  */
 export class ChecksumChain {
   #crc = CHAIN_SEED

@@ -32,7 +32,7 @@ export function frameCount(frames: Buffer): number | undefined {
   return offset === frames.length ? count : undefined
 }
 
-/** Yields the event in each frame as a view. Does not validate lengths, so this process must have created or verified the frames. */
+/** Yields a view of each event. Frame lengths are not validated, so pass only frames that this process has created or verified. */
 export function* iterateEvents(frames: Buffer): IterableIterator<Buffer> {
   for (let offset = 0; offset < frames.length; ) {
     const start = offset + FRAME_HEADER_BYTES
@@ -47,7 +47,7 @@ export function verifyFrame(bytes: Buffer, offset: number): boolean {
   if (start > bytes.length) return false
   const length = readU32(bytes, offset)
   if (length > bytes.length - start) return false
-  // A plain view costs half as much as a Buffer, and this runs for every event that is read from disk.
+  // Creating a Uint8Array costs half as much as creating a Buffer, and this code runs for every event that is read from disk.
   const view = new Uint8Array(bytes.buffer, bytes.byteOffset + start, length)
   return crc32(view, EVENT_CRC_SEED) === readU32(bytes, offset + 4)
 }

@@ -29,7 +29,7 @@ export interface RecordHeader {
   readonly framesCrc: number
 }
 
-/** Encodes headers into slabs that are never reused, so that each header costs a view instead of an allocation. */
+/** Encodes headers into large shared buffers (slabs), which avoids an allocation per header. A slab is never reused. */
 export class RecordHeaderEncoder {
   #slab = Buffer.alloc(0)
   #view = new DataView(this.#slab.buffer)
@@ -60,7 +60,7 @@ export class RecordHeaderEncoder {
   }
 }
 
-/** Decodes the header at `offset`, where `RECORD_HEADER_BYTES` must be available. Returns undefined if it is invalid. */
+/** Decodes the header at `offset`, or returns undefined if it is invalid. At least `RECORD_HEADER_BYTES` bytes must be available. */
 export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader | undefined {
   if (bytes[offset] !== RECORD_KIND || bytes[offset + 1] !== RECORD_FORMAT) return undefined
   if (headerCrc(bytes, offset) !== readU32(bytes, offset + CRC_AT)) return undefined

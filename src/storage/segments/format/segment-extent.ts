@@ -4,12 +4,12 @@ import { readU32 } from './event-frames.js'
 import { readU64 } from './record-header.js'
 
 /**
- * Target extent size. An extent ends before the first record that starts at least this many bytes into it. Recovery therefore reads only
- * about this much of the active segment. Indexes are stored per extent, so this value must never change for existing data.
+ * Target extent size. Once an extent has reached this size, it ends at the next record boundary. Recovery skips complete extents, so it
+ * reads only about this much of the active segment. Indexes are stored per extent, so this value must never change for existing data.
  */
 export const EXTENT_BYTES = 16 * 1024 * 1024
 
-/** A complete extent: about 16 MiB of consecutive records in a segment, whose indexes are stored as a unit. */
+/** A complete extent: about 16 MiB of consecutive records in a segment. The indexes for these records are stored as a unit. */
 export interface SegmentExtent {
   readonly segment: number
   readonly firstToken: number

@@ -27,7 +27,6 @@ export interface SegmentTrailer {
   readonly indexCrc: number
 }
 
-/** Encodes a segment's block index and trailer. */
 export function encodeFooter(segment: Segment): Buffer {
   const index = segment.index!.encode()
   const trailer = Buffer.allocUnsafe(TRAILER_BYTES)
@@ -65,13 +64,13 @@ export function decodeTrailer(bytes: Buffer, fileLength: number): SegmentTrailer
   return (version === 0 ? length === fileLength : length < fileLength) ? trailer : undefined
 }
 
-/** Returns an upper bound on the size of the block index and trailer, given that every block but the last is at least BLOCK_BYTES long. */
+/** Returns an upper bound on the size of the block index and trailer. Relies on every block but the last having at least BLOCK_BYTES. */
 export function footerBytesMax(fileLength: number): number {
   const blocksMax = Math.floor(fileLength / BLOCK_BYTES) + 1
   return Math.min(fileLength, blocksMax * BLOCK_ENTRY_BYTES + TRAILER_BYTES)
 }
 
-/** Decodes the block index from bytes that end with this trailer. Returns undefined if it does not match its checksum. */
+/** Decodes the block index. `bytes` must end with the given trailer. Returns undefined if the index does not match its checksum. */
 export function decodeFooterIndex(bytes: Buffer, trailer: SegmentTrailer): BlockIndex | undefined {
   const end = bytes.length - TRAILER_BYTES
   const start = end - trailer.blocks * BLOCK_ENTRY_BYTES

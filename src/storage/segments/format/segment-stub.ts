@@ -20,8 +20,8 @@ export async function writeStub(fs: FileSystem, path: string, summary: SegmentSu
 }
 
 /**
- * Converts a segment file into its stub in place, for a disk that has no space for another file. Recovery reads only the end of a file, so
- * the stub overwrites the trailer first.
+ * Converts a segment file into a stub in place. Used when the disk has no space for another file. The stub is first written over the
+ * trailer, because recovery reads only the end of a file.
  */
 export async function shrinkToStub(
   fs: FileSystem,

@@ -4,9 +4,9 @@ import { readU32 } from './event-frames.js'
 
 /**
  * Indexes refer to an event by the position at which it was first written. The shift table of a rewritten segment maps those positions to
- * the current ones, so that no index has to change. A shift is `u32 original position, u32 current position`, and applies up to the next
- * shift. The table follows the records: `u32 number of shifts`, a directory with the first shift of each page, then the pages. Each of
- * these sections ends with a checksum.
+ * the current ones, so that no index has to change. Each entry (a shift) is `u32 original position, u32 current position`, and applies
+ * until the next entry. The table is stored after the records. Its sections are `u32 number of shifts`, a directory with the first shift of
+ * each page, and the pages. Each section ends with a checksum.
  */
 const SHIFTS_PER_PAGE = 512
 const SHIFT_BYTES = 8
@@ -47,8 +47,9 @@ export function verifySection(bytes: Buffer): Buffer | undefined {
 }
 
 /**
- * Like `verifySection`, but corrects a single flipped bit in a section of at most one page, which takes up to 50 ms. This is worthwhile
- * because the table cannot be derived from the records, and it has so few pages that the same page may be corrupt on every replica.
+ * Like `verifySection`, but can correct a single flipped bit if the section is no larger than a page. This takes up to 50 ms. It is
+ * worthwhile because the table cannot be derived from the records. A table also has few pages, so the same page may be corrupt on every
+ * replica.
  */
 export function verifyOrCorrectSection(bytes: Buffer): Buffer | undefined {
   const content = verifySection(bytes)
@@ -78,14 +79,13 @@ export function findShift(shifts: Buffer, position: number, side: ShiftSide): nu
   return low
 }
 
-/** Translates an original position to the current position, or the reverse, depending on `from`. Without shifts, returns it unchanged. */
+/** Translates between original and current positions. `from` says which kind `position` is. Without shifts, the two are equal. */
 export function translatePosition(shifts: Buffer | undefined, position: number, from: ShiftSide): number {
   if (shifts === undefined) return position
   const at = findShift(shifts, position, from) * SHIFT_BYTES
   return position - readU32(shifts, at + from) + readU32(shifts, at + ShiftSide.current - from)
 }
 
-/** Builds the shift table of a rewritten segment. */
 export class ShiftTableWriter {
   /** The first shift maps 0 to 0. */
   readonly #pages = [Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES)]
@@ -102,7 +102,7 @@ export class ShiftTableWriter {
     this.#pages.at(-1)!.writeUInt32BE(current, at + ShiftSide.current)
   }
 
-  /** Adds the shifts of another file for that file's byte range `from` to `to`. The range starts at `position` in the new file. */
+  /** Adds the shifts for bytes `from` to `to` of another file. In the new file, those bytes start at `position`. */
   addSlice(shifts: Buffer, from: number, to: number, position: number): void {
     const original =
       position - this.#distance - (shifts.length > 0 ? translatePosition(shifts, from, ShiftSide.current) : 0)

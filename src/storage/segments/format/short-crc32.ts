@@ -1,6 +1,6 @@
 /**
- * Lookup tables for the CRC-32 (IEEE, as in `zlib.crc32`) of a few bytes. A native call and the view that it needs cost 80–150 ns
- * regardless of length. For the short headers of records and frames, slicing-by-8 in JavaScript is ten times faster.
+ * Lookup tables for computing the CRC-32 (IEEE, as in `zlib.crc32`) of a few bytes. Creating a view and calling the native function costs
+ * 80–150 ns regardless of length. For the short headers of records and frames, slicing-by-8 in JavaScript is ten times faster.
  */
 const TABLES = makeTables()
 

@@ -4,8 +4,8 @@ import { parseSegmentFileName, TEMPORARY_FILES } from '../segment.js'
 import type { SegmentDirectory } from '../types.js'
 
 /**
- * Deletes all segments in a directory, and the directory itself if nothing else is in it. The deletion is fsynced, because the next context
- * to use this directory would mistake any files that reappear after a power failure for its own.
+ * Deletes all segments in a directory, and then the directory itself if it is empty. The deletion is fsynced. Otherwise, files could
+ * reappear after a power failure, and the next context in this directory would treat them as its own.
  */
 export async function removeSegments(
   { fs, directory, suffix }: SegmentDirectory,

@@ -63,9 +63,10 @@ export class SegmentRetention {
   }
 
   /**
-   * Returns the end token of the leading segments that were all sealed by `instantMs` (milliseconds since the epoch, by the leaders'
-   * clocks). A segment's seal time is the timestamp of the next segment's first record. Stubs and corrupt files have no usable timestamp,
-   * and a stub may date from a shorter retention time, so they are considered old enough only if a later file is.
+   * Finds the oldest segments that were all sealed by `instantMs`, and returns the token at which they end. `instantMs` is in milliseconds
+   * since the epoch, by the leaders' clocks. A segment counts as sealed at the timestamp of the next segment's first record. Stubs and
+   * corrupt files have no usable timestamp, so they count as old enough only if a later file does. Being a stub is no proof of age, because
+   * the retention time may have been shorter when the segment was offloaded.
    */
   async endOfSegmentsSealedBy(instantMs: number): Promise<number> {
     let end = 0
@@ -164,7 +165,7 @@ export class SegmentRetention {
     this.list.deleteBefore(token)
   }
 
-  /** Removes the files that end at or before the token. The deletion of their events must be recorded in a durable checkpoint. */
+  /** Removes the files that end at or before the token. A durable checkpoint must already record that their events are deleted. */
   removeBefore(token: number): Promise<void> {
     return this.runExclusive(async () => {
       const { fs, cache } = this.options
@@ -202,7 +203,7 @@ export class SegmentRetention {
     await verifySegment(fs, path, summary)
     const segment = this.#require(summary)
     await replaceEventFile(fs, { from: path, path: segment.path }, { kind: 'successor' })
-    // Another node may offload its own copy as soon as this node reports the segment as stored.
+    // Fsync first: as soon as this node reports the segment as stored, another node may offload its own copy.
     await fs.syncDirectory(directory)
     segment.isOffloaded = false
     segment.fileChanges++

@@ -33,14 +33,14 @@ interface ReadRecord {
   readonly position: number
 }
 
-/** Kept small, because a concurrent append takes several event loop ticks and may wait for one chunk in each tick. */
+/** Small, because the rewrite delays concurrent appends: an append spans several ticks, and each tick may process one chunk. */
 const CHUNK_BYTES = 64 * 1024
 /** A larger fsync would delay the journal's fsyncs. */
 const SYNC_BYTES = 1024 * 1024
 
 /**
  * Writes the next version of a sealed segment: the same records, with some events replaced. The output is deterministic. Unchanged events
- * keep their checksums and are not verified, so a corrupt event remains detectable and does not block the rewrite.
+ * are copied with their checksums, without verification. A corrupt event therefore does not block the rewrite, and remains detectable.
  */
 export class SegmentRewriter {
   readonly #shifts = new ShiftTableWriter()

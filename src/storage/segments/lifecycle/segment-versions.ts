@@ -26,7 +26,7 @@ export class SegmentVersions {
     this.source.corrections = corrections
   }
 
-  /** Writes the next version of a segment to a separate file. Returns a function that installs it over the old version. */
+  /** Writes the next version of a segment to a separate file. Returns a function that replaces the old version with that file. */
   async rewrite(segment: number, options: RewriteOptions): Promise<() => Promise<void>> {
     const old = this.source.segments.ofToken(segment)
     assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rewritten')
@@ -53,7 +53,7 @@ export class SegmentVersions {
     return { summary, replace }
   }
 
-  /** Updates the stub of an offloaded segment to a version that another node has written. The new stub is first written to `path`. */
+  /** Updates the stub of an offloaded segment after another node has rewritten the segment. `path` is a temporary path for the new stub. */
   async adopt(summary: SegmentSummary, path: string): Promise<void> {
     const old = this.source.segments.ofToken(summary.segment)
     assert(
@@ -89,7 +89,7 @@ export class SegmentVersions {
     await this.options.fs.syncDirectory(this.options.directory)
   }
 
-  /** Closes the old segment first, so that it never reads from the new file. */
+  /** Closes the old `Segment` before the rename, so that its readers never see the new file. */
   async #swapFiles(old: Segment, next: Segment, path: string): Promise<void> {
     const { fs, cache } = this.options
     old.closed = true

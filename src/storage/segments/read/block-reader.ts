@@ -28,8 +28,8 @@ export class BlockReader {
   }
 
   /**
-   * Returns the limiter for reads of this segment. Remote reads can be slow, so they must not hold up disk reads; `readOffloaded` has its
-   * own limit.
+   * Returns the concurrency limiter for reads of this segment. Remote reads can be slow, so they must not share the limiter for disk reads.
+   * `readOffloaded` enforces its own limit.
    */
   limiterFor(segment: Segment): Semaphore {
     return segment.isOffloaded ? UNLIMITED : this.cache.limiter
@@ -92,7 +92,7 @@ export class BlockReader {
       ({ firstToken, nextToken }) => firstToken < location.nextToken && nextToken > location.firstToken
     )
     const block = SegmentBlock.verify(location, bytes, regions)
-    // A load for the cache may have started before the corruption was discovered.
+    // The corruption was discovered after this load started. A block with corrupt regions must not be cached.
     if (regions?.length && isForCache)
       throw corruptSegmentError(segment.path, regions[0]!.position, 'an event does not match its checksum')
     return block

@@ -48,9 +48,9 @@ export class EventCursor {
   }
 
   /**
-   * Returns the next events: at most `countMax`, and at least one unless the cursor has caught up or is closed. Their total size is at most
+   * Returns up to `countMax` events. The result is empty only if the cursor has caught up or is closed. The total size is at most
    * `bytesMax`, unless the first event alone is larger. Calls must not overlap. If `positions` is given, the original file offset of each
-   * event's frame is appended to it.
+   * event's frame is appended to that array.
    */
   next(countMax: number, bytesMax: number, positions?: number[]): EventRun | Promise<EventRun> {
     assert(
@@ -87,7 +87,7 @@ export class EventCursor {
       this.#moveTo(firstToken)
       const corrected = await corrections.correct(run)
       if (this.#closed) return { firstToken, events: [] }
-      // A segment's corrections may be discarded once the segment has been replaced.
+      // Retry if a segment was replaced in the meantime, because the corrections for its old version may have been discarded.
       if (replacements !== this.source.segments.replacements) continue
       const events = takeWithinBytes(corrected, Math.max(bytesMax, corrected[0]!.length))
       positions?.push(...found.slice(0, events.length))

@@ -7,7 +7,7 @@ import { EventCursor, type EventSource } from './event-cursor.js'
 import { PointReader } from './point-reader.js'
 import { ShiftReader } from './shift-reader.js'
 
-/** Reads events by the original positions that indexes store, even if the segment is rewritten before or during the read. */
+/** Reads events by their original positions, as stored in indexes. Works even if the segment is rewritten before or during the read. */
 export class IndexedReader {
   readonly #points: PointReader
 

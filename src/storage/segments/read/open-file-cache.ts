@@ -27,7 +27,7 @@ export class OpenFileCache {
     try {
       const file = entry.file ?? (await entry.opening)
       const count = await file.read(target, position)
-      // The descriptor stays valid if an older version is copied over the open file, and reads would then return erased content.
+      // If the open file is overwritten with an older version, the descriptor stays valid. Reads would then return erased content.
       if (segment.version > 0) await requireOwnTrailer(segment, file)
       return count
     } finally {
@@ -108,7 +108,7 @@ async function openOwnFile(segment: Segment): Promise<OpenFile> {
   }
 }
 
-/** The events in an outdated or foreign file have valid checksums, so only the trailer reveals that the file was swapped after startup. */
+/** Detects a file that was swapped after startup. Only the trailer reveals this: an outdated or foreign file has valid event checksums. */
 async function requireOwnTrailer(segment: Segment, file: OpenFile): Promise<void> {
   const expected = segment.sealed && segment.written === segment.fileLength ? summaryOf(segment) : undefined
   if (expected === undefined || segment.corruption !== undefined) return

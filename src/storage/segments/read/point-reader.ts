@@ -11,7 +11,7 @@ const GAP_BYTES_MAX = 16 * 1024
 /** Number of bytes to read for the last frame in a span, because its length is not known in advance. */
 const GUESS_BYTES = 4 * 1024
 const SPAN_BYTES_MAX = 256 * 1024
-/** Limits on the synchronous reads of one call: their number (2–3 µs each from the page cache) and their total size. */
+/** Limits on the number and total size of synchronous reads per call. Each read from the page cache takes 2–3 µs. */
 const SPANS_NOW_MAX = 32
 const BYTES_NOW_MAX = 512 * 1024
 
@@ -26,8 +26,8 @@ interface Span {
 
 /**
  * Reads individual events by position, for loading aggregates. A read from the page cache takes 2–3 µs synchronously and 25 µs through the
- * thread pool, so segments that this process has written or scanned are read synchronously. Older segments may be on a slow disk, so they
- * are read through the pool unless the same events have just been read.
+ * thread pool. Segments that this process has written or scanned are probably cached, so they are read synchronously. Older segments may be
+ * on a slow disk, so they are read through the pool unless the same events have just been read.
  */
 export class PointReader {
   constructor(
@@ -35,7 +35,7 @@ export class PointReader {
     private readonly tail: EventTail
   ) {}
 
-  /** Returns the events at these ascending positions. Stops before the first event that does not fit in `bytesMax`, even the first. */
+  /** Returns the events at these ascending positions. Stops before an event would exceed `bytesMax`, so the result may be empty. */
   eventsAt(
     segment: Segment,
     positions: readonly number[],
@@ -117,7 +117,7 @@ class SpanReader {
     private readonly limit: number,
     private readonly positions: readonly number[],
     private readonly events: Buffer[],
-    /** How many bytes may still be read beyond the guessed sizes. */
+    /** Remaining byte budget for events that turn out to be longer than `GUESS_BYTES`. */
     private spareBytes: number
   ) {}
 

@@ -31,8 +31,8 @@ const ITEMS_PER_FILE = 2 ** 20
 export class ReadCache {
   readonly files: OpenFileCache
   /**
-   * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. A reader is blocked while its read is
-   * queued, so the number of readers bounds the queue.
+   * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. The queue is bounded by the number of
+   * readers, because each reader waits for its queued read.
    */
   readonly limiter: Semaphore
   readonly tails: CacheBudget
@@ -92,7 +92,7 @@ export class ReadCache {
     return this.#load(key, () => limiter.run(load), false)
   }
 
-  /** Whether read-ahead is allowed, which requires that most read slots are free and few prefetched blocks are still unused. */
+  /** Whether read-ahead is allowed. Most read slots must be free, and only a few prefetched blocks may be waiting to be used. */
   get canReadAhead(): boolean {
     return this.limiter.available > this.limiter.permits / 2 && this.#aheadBytes < this.bytesMax / 4
   }
@@ -103,7 +103,6 @@ export class ReadCache {
     this.#load(key, () => limiter.run(load), true).catch(() => {})
   }
 
-  /** Evicts all items of a file. */
   evictFile(cacheId: number): void {
     for (const key of [...this.#entries.keys()])
       if (Math.floor(key / ITEMS_PER_FILE) === cacheId) this.#entries.delete(key)

@@ -27,8 +27,8 @@ export interface ScanResult {
 }
 
 /**
- * Receives each record, with its encoded header at `headerAt` in `header`. The buffers stay valid, but each pins a large chunk of the file
- * in memory.
+ * Called for each record. The encoded record header is at offset `headerAt` in `header`. The buffers remain valid after the call, but
+ * retaining one pins a large chunk of the file in memory.
  */
 export type RecordVisitor = (
   record: TransactionRecord,
@@ -58,7 +58,7 @@ class RecordScan implements ScanResult {
   readonly #chain = new ChecksumChain()
   /** File offset of the first byte that has not been visited. */
   #position: number
-  /** Bytes required for the next record, as far as is known. */
+  /** Number of bytes needed to visit the next record. Until its header has been read, this is only the size of the header. */
   #needed = RECORD_HEADER_BYTES
   #sliceEvents = 0
   #sliceBytes = 0
@@ -173,7 +173,7 @@ class ChunkReader {
 
   /** Returns `carry` followed by the next bytes of the file, at least `bytesMin` in total. */
   async extend(carry: Buffer, bytesMin: number): Promise<Buffer> {
-    // The first chunk needs no headroom. If it holds the whole of a small file, it stays in memory and the headroom would be wasted.
+    // The first chunk needs no headroom. For a small file, this chunk stays in memory, so any headroom would be wasted.
     const isFirst = carry.length === 0 && this.#ahead === undefined
     let bytes = isFirst ? await this.#read(bytesMin, 0) : carry
     while (bytes === carry || bytes.length < bytesMin) {
@@ -188,12 +188,12 @@ class ChunkReader {
   #readAhead(): void {
     if (this.#position === this.source.length) return
     const ahead = this.#read(CHUNK_BYTES)
-    // The next `extend` call reports a failure. If no call follows, the rejection must not go unhandled and crash the process.
+    // The next `extend` call throws any error. If there is no such call, an unhandled rejection must not crash the process.
     ahead.catch(() => {})
     this.#ahead = ahead
   }
 
-  /** Leaves headroom in front of the chunk for the remainder of the previous one. */
+  /** Reads a chunk. Leaves headroom in front of it, into which the unconsumed bytes of the previous chunk can be copied. */
   async #read(bytesMin: number, headroomBytes = HEADROOM_BYTES): Promise<Buffer> {
     const position = this.#position
     const length = Math.min(Math.max(CHUNK_BYTES, bytesMin), this.source.length - position)

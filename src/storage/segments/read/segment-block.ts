@@ -35,7 +35,7 @@ export class SegmentBlock {
     private readonly corruptRegions: readonly CorruptRegion[]
   ) {}
 
-  /** Verifies every event, and every record that lies entirely within the block, so that readers need not. Skips known corrupt regions. */
+  /** Verifies every event, and every record that lies entirely within the block. Skips regions that are known to be corrupt. */
   static verify(
     location: BlockLocation,
     bytes: Buffer,
@@ -51,7 +51,7 @@ export class SegmentBlock {
     return this.bytes.length + this.offsets.byteLength
   }
 
-  /** Returns as many events as both limits allow, but at least one, starting at `token`, which must be in the block. */
+  /** Returns events starting at `token`, which must be in the block. Respects both limits, but always returns at least one event. */
   run(token: number, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     const events: Buffer[] = []
     const end = Math.min(this.offsets.length, token - this.location.firstToken + countMax)

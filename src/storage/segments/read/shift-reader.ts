@@ -17,7 +17,6 @@ import { cacheKey } from './read-cache.js'
 /** Item numbers in the read cache, chosen to be above the block numbers of the largest possible segment. */
 const CacheItem = { count: 0x8000, directory: 0x8001, firstPage: 0x8002 } as const
 
-/** Reads the shift table of a segment. */
 export class ShiftReader {
   constructor(
     private readonly blocks: BlockReader,

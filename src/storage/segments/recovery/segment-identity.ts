@@ -21,8 +21,8 @@ export async function readFirstTransactionId(fs: FileSystem, path: string): Prom
 }
 
 /**
- * Returns whether a sealed file is the one that the manifest expects, or a later version of it. A transformation replaces files before it
- * updates the manifest, so a later version must never be mistaken for corruption: repairing it would bring erased content back.
+ * Returns whether a sealed file is the one that the manifest expects, or a later version of that file. A later version is valid, because a
+ * transformation replaces files before it updates the manifest. Treating it as corrupt would trigger a repair that restores erased content.
  */
 export async function matchesManifest(
   fs: FileSystem,

@@ -28,7 +28,7 @@ export interface SegmentFilesOptions extends SegmentDirectory {
   readonly log: Logger
   /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
   readonly extentBytes?: number
-  /** The token before which all events are deleted, according to the checkpoint. */
+  /** According to the checkpoint, all events before this token are deleted. */
   readonly deletedBefore?: number
   /**
    * The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. If a file has
@@ -60,7 +60,7 @@ export class SegmentRecovery {
   constructor(
     private readonly options: SegmentFilesOptions,
     checkpoint: SegmentCheckpoint | undefined,
-    /** Complete extents of the active segment, which do not need to be read unless they extend beyond `tailAt`. */
+    /** `extents` are the complete extents of the active segment. Recovery skips those that end at or before the offset `tailAt`. */
     private readonly known: { readonly extents: readonly SegmentExtent[]; readonly tailAt: number },
     private readonly visit: TransactionVisitor
   ) {
@@ -106,8 +106,8 @@ export class SegmentRecovery {
   }
 
   /**
-   * Returns the first tokens of the sealed segments, including segments whose file is missing. An unlisted file whose first token lies
-   * inside a segment in the manifest belongs to another replica, and is ignored.
+   * Returns the first tokens of the sealed segments, including segments whose file is missing. Ignores a file that is not in the manifest
+   * but starts inside a listed segment, because such a file belongs to another replica.
    */
   #sealedTokens(found: readonly number[]): number[] {
     const { manifest = [], log, directory } = this.options
@@ -135,7 +135,7 @@ export class SegmentRecovery {
     return segments
   }
 
-  /** Corruption makes reads of this segment fail, but does not prevent startup, because the rest of the context can still be served. */
+  /** A corrupt segment does not prevent startup. Reads of that segment fail, but the rest of the context can still be served. */
   async #inspect(firstToken: number, nextSegment: number): Promise<Segment> {
     const segment = newSegment(this.options, firstToken)
     segment.index = undefined
@@ -255,7 +255,7 @@ export class SegmentRecovery {
     }
   }
 
-  /** Removes the files beyond the checkpoint, and an active file with no checkpointed records. The journal still has their records. */
+  /** Removes the files beyond the checkpoint, and the active file if none of it is checkpointed. The journal still has their records. */
   async #removeAbove(found: readonly number[]): Promise<void> {
     const { fs, log } = this.options
     const { segment, length } = this.#checkpoint

@@ -26,8 +26,8 @@ export interface UncheckpointedTransactions {
   /** The newest record in the files, even if it follows a gap. */
   readonly newest: Pick<RecordHeader, 'logIndex' | 'logTerm' | 'storedAtMs'>
   /**
-   * The start of unreadable data, if valid records follow that data. `end` never goes beyond this position. `isStub` is true if the file is
-   * offloaded rather than corrupt.
+   * Set if unreadable data is followed by valid records. Gives the start of that data, which `end` never passes. `isStub` is true if the
+   * file is offloaded rather than corrupt.
    */
   readonly gap?: { readonly path: string; readonly position: number; readonly isStub: boolean }
 }
@@ -54,9 +54,9 @@ class UncheckpointedSearch {
   readonly #segments = new Set<number>()
   #newest: UncheckpointedTransactions['newest'] | undefined
   readonly #chain = new ChecksumChain()
-  /** False while `#end` is a checkpoint from an older version, which has no checksum. */
+  /** False while `#end` is a checkpoint without a checksum, as written by older releases. */
   #isChainKnown = true
-  /** Whether the file ends at `#end`, as it does for every idle context, and so does not need to be read. */
+  /** Whether the file ends at `#end`, so that there is nothing to read. This is the case for every idle context. */
   #isAtFileEnd = false
   #isAtStub = false
 

@@ -12,10 +12,10 @@ export const MISSING_FILE = 'the file is missing'
 /** The `Corruption.reason` for an intact file that is not the expected segment. */
 export const FOREIGN_FILE = 'the file is an older version, or belongs to another segment'
 
-/** A large read is reported to the throttle in chunks of this size, because closing the segments has to wait for the current delay. */
+/** A large read is throttled in steps of this size. This keeps each delay short, because closing the segments has to wait for it. */
 const THROTTLE_BYTES = 64 * 1024
 
-/** Awaited before each read, with the number of bytes to be read. It delays the work, or throws to abort it. */
+/** Called and awaited before each read, with the size of the read in bytes. The hook can delay the read, or throw to abort the work. */
 export type BeforeReadHook = (bytes: number) => Promise<void>
 
 /**
@@ -51,7 +51,7 @@ export function wholeFileCorruption(
   return { reason, identity, ranges: [[segment, nextToken]], regions: [] }
 }
 
-/** Reads bytes without verifying them. After a medium error it returns zeros, which match no checksum. */
+/** Reads bytes without verifying them. If the disk cannot read them (a medium error), returns zeros, which fail every checksum. */
 export async function readUnverified(file: OpenFile, position: number, length: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafe(length)
   try {

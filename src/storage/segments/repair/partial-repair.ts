@@ -16,9 +16,9 @@ export interface PartialRepairOptions {
 }
 
 /**
- * Repairs individual records of a file that cannot be repaired as a whole. Overwrites and fsyncs each corrupt record whose events the
- * sources can supply. The events are verified against the record's own header, so records without a valid header are left unchanged. A
- * crash leaves the file no worse than before.
+ * Repairs individual records when the file as a whole cannot be repaired. A corrupt record is overwritten and fsynced if the sources can
+ * supply its events. The events are verified against the record's own header, so records without a valid header are left unchanged. A crash
+ * leaves the file no worse than before.
  */
 export async function repairRecords(fs: FileSystem, options: PartialRepairOptions): Promise<void> {
   const { path, expected, corruption, sources, change } = options

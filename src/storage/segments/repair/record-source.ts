@@ -12,7 +12,7 @@ type SegmentFileInfo = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
 >
 
-/** The byte range of one file that overlaps a token range. */
+/** The bytes of one file that hold records from a requested token range. */
 export interface FileSlice {
   readonly file: RecordFile
   readonly from: number
@@ -22,7 +22,7 @@ export interface FileSlice {
 const BOUNDARY_DISTANCE_BYTES = 256 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/** Finds records by token in a file that may be corrupt. Needs no footer and keeps no file descriptor open. */
+/** Finds records by token, even if the file is corrupt. Needs no footer, and does not hold the file open. */
 export class RecordFile {
   /** Record boundaries found by earlier searches, in ascending order. */
   readonly #boundaries: RecordBoundary[]
@@ -37,7 +37,7 @@ export class RecordFile {
     return file === undefined ? NOTHING : readUnverified(file, position, length).finally(() => file.close())
   }
 
-  /** Returns the offset of the record that starts with this token, or undefined if it does not exist or corruption prevents finding it. */
+  /** Returns the offset of the record that starts with this token. Returns undefined if there is none, or if corruption hides it. */
   async positionOf(token: number): Promise<number | undefined> {
     const { dataLength, nextToken } = this.info
     const from = this.#boundaries.findLast(boundary => boundary.token <= token)!
@@ -57,7 +57,7 @@ export class LocalRecordSource implements RecordSource {
   /** `fileOf` returns the file that should contain a token. */
   constructor(private readonly fileOf: (token: number) => Promise<RecordFile | undefined>) {}
 
-  /** Creates a source for the event files in a directory, which is listed at the first read. Ignores stubs and unrelated files. */
+  /** Creates a source for the event files in a directory. Lists the directory on the first read, ignoring stubs and unrelated files. */
   static inDirectory(
     fs: FileSystem,
     directory: string,
@@ -115,7 +115,7 @@ export class LocalRecordSource implements RecordSource {
   }
 }
 
-/** Yields runs of frames for the intact events of a local source in the token range. `from` must be the first token of a record. */
+/** Yields the intact events in a token range of a local source, as runs of frames. `from` must be the first token of a record. */
 export async function* readIntactEvents(
   source: RecordSource,
   [from, to]: TokenRange

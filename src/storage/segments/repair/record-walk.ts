@@ -34,7 +34,7 @@ export interface CorruptFrames {
   readonly end: number
 }
 
-/** Verifying this much takes about 0.1 ms, which bounds the delay for a concurrent append. */
+/** Small enough to verify in about 0.1 ms, so that a concurrent append is barely delayed. */
 const WINDOW_BYTES = 64 * 1024
 
 /** A read buffer that serves many small, mostly ascending reads from a few large ones. */
@@ -123,8 +123,8 @@ export function mergeFrames(
 }
 
 /**
- * Replaces a record's corrupt frames with the same frames from another version of the record (before or after a transformation). Returns
- * undefined unless the result matches the header, so content that a transformation has erased is never restored.
+ * Replaces a record's corrupt frames with the corresponding frames from another version of the record (before or after a transformation).
+ * Returns undefined unless the result matches the header. This check ensures that erased content is never restored.
  */
 export function repairFromOtherVersion(
   { record, corrupt }: ReturnType<typeof mergeFrames>,
@@ -145,7 +145,10 @@ export function repairFromOtherVersion(
   return isIntactRecord(completed, header) ? completed : undefined
 }
 
-/** A corrupt frame's length may be wrong too, so this searches for a valid frame that starts a sequence ending exactly with the record. */
+/**
+ * Finds the next intact frame by trying each offset, because the length field of a corrupt frame cannot be trusted. A candidate must have a
+ * valid checksum, and the frames from there on must end exactly at the end of the record.
+ */
 function nextIntactFrame(copies: readonly Buffer[], offset: number, framesLeft: number) {
   const { length } = copies[0]!
   for (let end = offset + FRAME_HEADER_BYTES; end < length && framesLeft > 1; end++) {

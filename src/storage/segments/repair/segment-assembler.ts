@@ -22,9 +22,7 @@ import {
   walkRecords
 } from './record-walk.js'
 
-/**
- * The segment to assemble. The result is checked against every field that is set. If `fileLength` equals `dataLength`, it has no footer.
- */
+/** The segment to assemble. The result must match every field that is set. If `fileLength` equals `dataLength`, there is no footer. */
 export type ExpectedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
 
 export interface AssemblyOptions {
@@ -34,13 +32,13 @@ export interface AssemblyOptions {
   /** Receives the bytes of the file in order. They are valid only if the assembly succeeds. */
   readonly write: (bytes: Buffer) => Promise<void>
   /**
-   * Returns placeholder frames for events that no source has. If this option is omitted, a missing event fails the assembly. If it is set,
-   * the records can be verified against the segment's checksum only if all record headers are intact.
+   * Returns placeholder frames for events that no source has. Without `fill`, a missing event fails the assembly. With `fill`, the
+   * segment's checksum can be verified only if all record headers are intact.
    */
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
-  /** Used with `fill`. The events before this token are deleted, so a source's files may start here. */
+  /** Used with `fill`. Events before this token are deleted, so a source may have no records before it. */
   readonly deletedBefore?: number
-  /** Used with `fill`. Segments that other members have offloaded. A record must end at the end of each, so that a node can serve it. */
+  /** Used with `fill`. Segments that other members have offloaded. To serve one, a node needs a record boundary where it ends. */
   readonly stubs?: readonly SegmentSummary[]
 }
 
@@ -60,7 +58,7 @@ interface Candidate {
 export class SegmentAssembler {
   #shifts: Buffer | undefined
   #lostEvents = 0
-  /** Checksum over the original record headers, before any placeholders. Undefined once a header is lost. */
+  /** Checksum over the record headers as they were before placeholders were inserted. Undefined once a header turns out to be lost. */
   #originalHeaders: ChecksumChain | undefined = new ChecksumChain()
   /** Maps the first token of each of the `stubs` to its file offset. */
   readonly #stubStarts = new Map<number, number>()
@@ -81,7 +79,7 @@ export class SegmentAssembler {
     const table = expected.version ? await this.#shiftTable() : undefined
     while (next.nextToken < expected.nextToken) await write(await this.#nextRecords())
     const isActive = expected.dataLength !== undefined && expected.dataLength === expected.fileLength
-    // A segment of only placeholders needs no shift table, because placeholders are written at the positions that the indexes store.
+    // A segment that consists only of placeholders needs no shift table, because they are written at the events' original positions.
     if (expected.version && table === undefined && this.#lostEvents < expected.nextToken - expected.segment)
       throw new StorageCorruptionError('no source has an intact shift table for this segment')
     next.version = expected.version ?? 0
@@ -89,8 +87,8 @@ export class SegmentAssembler {
     const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
     if (!isActive) next.seal(footer.length)
     const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = expected
-    // With `fill`, a mismatch is an error only if an operator specified a source directory. Otherwise the different headers may come from a
-    // member that has already replaced the lost events with placeholders.
+    // With `fill`, a mismatch is an error only if an operator specified a source directory. Without such a directory, a mismatch is
+    // tolerated: the headers may come from a member that has already replaced the lost events with placeholders.
     const isForeign =
       fill === undefined
         ? recordsCrc !== next.recordsCrc || fileLength !== next.fileLength
@@ -131,7 +129,7 @@ export class SegmentAssembler {
         otherVersions.push(bytes)
         continue
       }
-      // A fallback source may have another version of the following records, so take only the corrupt record from it.
+      // From a fallback source, take only the record that was corrupt. Its later records may belong to another version of the segment.
       const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
       for (let at = 0; at < length; at += decodeRecordHeader(bytes, at)!.length)
         this.#originalHeaders?.add(bytes, at + RECORD_CHECKSUMS_AT)
@@ -221,11 +219,11 @@ export class SegmentAssembler {
     return Buffer.concat(records)
   }
 
-  /** Returns where offloaded segments end between the next record and `end`, in order. Each ends `dataLength` bytes after its start. */
+  /** Returns the end boundaries of the `stubs` that end between the next record and `end`, in order. */
   async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
     const { nextToken: token, dataLength: position } = this.next
     const { expected, stubs = [] } = this.options
-    // Without its shift table, a rewritten segment becomes a single record with each event at its original position.
+    // If the shift table of a rewritten segment is lost, the segment becomes a single record with each event at its original position.
     if (expected.version && this.#shifts === undefined) return []
     const ends: RecordBoundary[] = []
     const starts = new Map([...this.#stubStarts, [token, position]])
@@ -276,7 +274,7 @@ export class SegmentAssembler {
   }
 }
 
-/** Reads more from the candidate's source until there are `length` bytes or the source is exhausted, and returns all of them. */
+/** Extends the candidate's bytes to `length` by reading from its source. Returns fewer bytes if the source has no more. */
 export async function readUpTo({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
   const chunks = [bytes]
   for (let offset = bytes.length; offset < length; offset += chunks.at(-1)!.length) {

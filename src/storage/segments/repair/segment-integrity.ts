@@ -27,7 +27,7 @@ interface Dependencies extends Pick<EventSource, 'segments' | 'blocks'> {
 
 /** Detects, tracks and repairs corruption in open segments. The caller schedules the work, and must run only one repair at a time. */
 export class SegmentIntegrity {
-  /** Serves the records of these segments for local and remote repairs, except from files that are known to be foreign or outdated. */
+  /** Serves this replica's records for local and remote repairs. Excludes files that are known to be foreign or outdated. */
   readonly source = new LocalRecordSource(token => this.#fileOf(token))
   /** Once this is set, a read that hits corruption waits for a repair. */
   repairs: RepairCoordinator | undefined
@@ -45,8 +45,8 @@ export class SegmentIntegrity {
   }
 
   /**
-   * The segments that are known to be corrupt, in token order. `ranges` excludes deleted events and so may be empty. Such a segment is
-   * still listed, because backups and transfers need the whole file.
+   * The segments that are known to be corrupt, in token order. If only deleted events are corrupt, `ranges` is empty. The segment is still
+   * listed in that case, because backups and transfers need the whole file.
    */
   get corrupt(): CorruptSegment[] {
     if (this.#corrupt.size === 0) return []
@@ -79,8 +79,9 @@ export class SegmentIntegrity {
   }
 
   /**
-   * Returns this replica as a source for a repair that the segment's checksum cannot verify. Returns no source if the segment was rewritten
-   * and has lost its footer, because the file could then be an older version that still contains erased content.
+   * Returns this replica as a source, for use when the result of a repair cannot be verified against the segment's checksum. Returns no
+   * source if the segment was rewritten and has lost its footer. The file could then be an older version that still contains erased
+   * content.
    */
   ownSources(firstToken: number): RecordSource[] {
     const { version = 0, corruption } = this.dependencies.segments.find(firstToken) ?? {}
@@ -95,8 +96,8 @@ export class SegmentIntegrity {
 
   /**
    * Rebuilds a corrupt file from its own intact records and those of other sources. If some events are not available, repairs the records
-   * that can be verified and throws StorageCorruptionError. `summaries` is called only if neither the manifest nor a footer gives the
-   * expected content.
+   * that can be verified and throws StorageCorruptionError. `summaries` supplies the expected content, and is called only if neither the
+   * manifest nor a footer does.
    */
   repair(
     firstToken: number,
@@ -116,7 +117,7 @@ export class SegmentIntegrity {
     const { repairs } = this
     if (segment.replacement !== undefined || segment.isOffloaded) return segment.awaitReplacement(error)
     if (!(error instanceof StorageCorruptionError)) throw error
-    // At startup, the log is replayed before `repairs` is set. The replica then stays closed until the file is repaired.
+    // `repairs` is not set yet while the log is replayed at startup. A failure here keeps the replica closed until the file is repaired.
     if (repairs === undefined) {
       const expected = segment.sealed ? summaryOf(segment) : undefined
       throw expected === undefined ? error : new UnreadableSegmentError(expected, error)
@@ -176,7 +177,7 @@ export class SegmentIntegrity {
     const file = await openIfExists(this.options.fs, segment.path)
     const bytes = await (file && readUnverified(file, 0, STUB_BYTES + 1).finally(() => file.close()))
     const stub = bytes && decodeStub(bytes)
-    // A longer file may contain events, so leave it to recovery at the next startup.
+    // A file that is longer than a stub may contain events. Do not overwrite it: recovery handles it at the next startup.
     if ((stub && isSameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
     await retention.runExclusive(async () => {
       if (segment.closed || !segment.isOffloaded) return
@@ -223,7 +224,7 @@ export class SegmentIntegrity {
         await this.#setCorruption(segment, undefined)
       } else {
         await rebuildSegment(this.options.fs, rebuilding)
-        // The writer has the file open. If the segment is sealed and replaced in the meantime, `SegmentVersions` waits for the patch.
+        // Patch in place, because the writer has the file open. `SegmentVersions` waits for the patch before it replaces the file.
         await segment.patch(() =>
           patchFile(this.options.fs, { from: rebuilding.path, path: segment.path }).catch(
             (error: unknown) => {
@@ -233,7 +234,7 @@ export class SegmentIntegrity {
           )
         )
         await this.dependencies.reopenWriter(segment)
-        // If the file had been removed externally, the recreated file lacks the records that were appended during the patch.
+        // Check again. If the file had been removed externally, the patch recreated it without the records appended in the meantime.
         await this.#check(segment)
         if (segment.corruption !== undefined) throw new Error('the file is still corrupt after the repair')
       }

@@ -20,8 +20,8 @@ const FSYNC_BYTES = 1024 * 1024
 const PATCH_BYTES = 64 * 1024
 
 /**
- * Assembles a segment in a new file, fsyncs it, and verifies it by reading it back. The assembly fails if a source with the wrong version
- * of the records is tried before a source with the right version, so it is retried with each source in first position.
+ * Assembles a segment in a new file, fsyncs it, and verifies it by reading it back. The order of the sources matters: the assembly fails if
+ * it finds the wrong version of a record first. It is therefore retried with each source in first position.
  */
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
   const { expected, fill, path } = options
@@ -41,8 +41,8 @@ export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): P
 }
 
 /**
- * Overwrites the start of the file at `path` with the verified file `from`, and fsyncs it. Writes only the ranges that differ and never
- * truncates, so records can be appended concurrently, and a crash leaves the file no worse than before.
+ * Overwrites the start of the file at `path` with the verified file `from`, and fsyncs it. Writes only the ranges that differ, and never
+ * truncates. Records can therefore be appended concurrently, and a crash leaves the file no worse than before.
  */
 export async function patchFile(
   fs: FileSystem,
@@ -100,8 +100,9 @@ export async function repairOfflineFile<T>(
 }
 
 /**
- * Quarantines the file at `path` if it starts with a different transaction than its replacement `from`. Such a file may be the last copy of
- * another context's or cluster's events. An older version of the same segment is not preserved, because it may contain erased content.
+ * Quarantines the file at `path` if its first transaction differs from that of the replacement file `from`. The old file may then be the
+ * last copy of events from another context or cluster. An older version of the same segment is not preserved, because it may contain erased
+ * content.
  */
 export async function quarantineIfForeign(
   { fs, quarantineFile }: Disk,

@@ -30,7 +30,7 @@ const VIEWS_MAX = 64
 
 /**
  * Presents local records as a virtual segment file, for a member whose segment boundaries differ from this node's. Records are identical on
- * all replicas, so only the footer has to be computed, which requires reading and verifying the range once.
+ * all replicas, so only the footer has to be computed. Computing it requires one pass that reads and verifies the records.
  */
 export class VirtualSegments {
   readonly #views = lruCache<string, Promise<View>>(VIEWS_MAX)
@@ -52,7 +52,7 @@ export class VirtualSegments {
     })
   }
 
-  /** Creates views over the event files in a directory, which is listed at the first read. */
+  /** Creates views over the event files in a directory. The directory is listed on the first read. */
   static inDirectory(fs: FileSystem, directory: string, suffixes: readonly string[]): VirtualSegments {
     return new VirtualSegments({
       fs,
@@ -106,8 +106,8 @@ export class VirtualSegments {
     if (slices === undefined) throw new Error('it does not have the segment')
     const next = new Segment(this.files.fs, '', '', expected.segment, 0)
     const write = async () => this.files.closing?.throwIfAborted()
-    // The local files may have a lower version, if a transformation changed only events that are in the peer's segment but not in these
-    // files. The records' checksum proves that they are the right records, and the shift table comes from the same files.
+    // Accept any version of the local files. Their version can be lower than the peer's if a transformation changed the peer's segment but
+    // none of these files. The checksum still proves that the records are correct, and the shift table comes from the same files.
     const source: RecordSource = {
       records: (...range) => this.files.source.records(...range),
       shifts: range => this.files.source.shifts({ ...range, version: 0 })

@@ -15,7 +15,7 @@ export interface TailPosition {
 
 const COMPACT_MIN = 1024
 
-/** The most recent records, held in the buffers in which they were appended. Always includes all records that are not in the file yet. */
+/** The most recent records, held in their original buffers. Always includes every record that has not been written to the file yet. */
 export class EventTail {
   #events: (Buffer | undefined)[] = []
   #tokens: number[] = []
@@ -57,7 +57,7 @@ export class EventTail {
     if (this.#head >= COMPACT_MIN && this.#head * 2 >= this.#events.length) this.#compact()
   }
 
-  /** Evicts every record that can be read from the file, and copies the rest, because they may be slices of much larger buffers. */
+  /** Evicts every record that can be read from the file. Copies the remaining records, so that they do not pin much larger buffers. */
   shrink(readableToken: number): void {
     this.trim(0, readableToken)
     this.#compact()

@@ -12,7 +12,7 @@ const WRITE_NOW_BYTES_MAX = 64 * 1024
  * would delay the journal's fsyncs.
  */
 export const SYNC_AHEAD_BYTES = 8 * 1024 * 1024
-/** If the buffers of a write are smaller than this on average, concatenating them is cheaper than passing each one to the kernel. */
+/** If a write's average buffer size is below this, the buffers are concatenated. That is cheaper than passing each one to the kernel. */
 const GATHER_BYTES_MIN = 4096
 
 interface PendingWrite {
@@ -56,7 +56,7 @@ export class SegmentWriter {
     return this.#failure
   }
 
-  /** Permanently fails the writer and returns `failure`. Also used for errors seen through another descriptor of the same files. */
+  /** Permanently fails the writer and returns `failure`. Also called when an error occurs on another descriptor for the same files. */
   fail(error: unknown): StorageIoError {
     if (this.#failure !== undefined) return this.#failure
     this.#failure =
@@ -104,7 +104,7 @@ export class SegmentWriter {
   /** Reopens the segment's path for writing, because the currently open file may have been removed or replaced externally. */
   async reopen(segment: Segment): Promise<void> {
     const file = await this.fs.open(segment.path, 'write')
-    // Serialized with the fsyncs, which close the files of sealed segments.
+    // Hold the fsync mutex, because an fsync closes the files of sealed segments.
     await this.#syncMutex.run(async () => {
       const old = segment.writer
       if (old === undefined) return file.close()
@@ -182,7 +182,7 @@ export class SegmentWriter {
     } finally {
       this.#syncs--
     }
-    // The kernel reports a write error only once, and an fsync through another descriptor may have received it in the meantime.
+    // Success is not enough: the kernel reports a write error only once, and may have reported it to an fsync on another descriptor.
     if (this.#failure !== undefined) throw this.#failure
   }
 

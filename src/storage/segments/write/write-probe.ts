@@ -3,8 +3,8 @@ import type { FileSystem } from '../../file-system.js'
 import { PROBE_FILE } from '../segment.js'
 
 /**
- * Checks that a file can be created, written, fsynced and removed in a context's directory, and rejects otherwise. Without this check,
- * every attempt to reopen a failed replica would rejoin its group only to leave it again.
+ * Checks that a file can be created, written, fsynced and removed in a context's directory, and rejects otherwise. Without this check, a
+ * replica on a failed disk would rejoin its group each time it is reopened, only to fail and leave again.
  */
 export async function probeWrites(fs: FileSystem, directory: string): Promise<void> {
   const path = join(directory, PROBE_FILE)
