@@ -23,7 +23,7 @@ export class ClusterAccess implements AccessAdministration {
   }
 
   async saveApplication({ token, ...application }: SaveApplicationRequest): Promise<string> {
-    // Try an update first. This node may not know yet that the application exists, and a new token would lock the application out.
+    // Try an update first, because the application may exist without this node knowing yet. Generating a new token would lock it out.
     if (!token && (await this.#update(application))) return ''
     const effectiveToken = token || newToken()
     await this.#send({

@@ -81,7 +81,7 @@ export interface Administration {
   setMember(group: string, member: NodeAndRole): Promise<void>
   removeMember(group: string, node: string, removal?: RemovalOptions): Promise<void>
 
-  /** Creates a context. If a preserved event store with the same name exists, the context is initialised from it. */
+  /** Creates a context. If an event store was preserved under the same name, the new context starts with its events. */
   createContext(request: CreateContextOptions): Promise<void>
   /** Irreversibly converts a context to a DCB context. Each node then indexes the events in the background. Idempotent. */
   convertContext(name: string): Promise<void>
@@ -99,7 +99,7 @@ export interface Administration {
   replicas(): readonly ReplicaStatus[]
   /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */
   health(isVisible?: (context: string) => boolean): HealthReport
-  /** Registers a listener for possible changes to nodes, groups or contexts. It is not called when a context changes leader. */
+  /** Calls `listener` whenever nodes, groups or contexts may have changed. It is not called when a context merely changes leader. */
   onChange(listener: () => void): void
 
   /** Transfers the leadership of a context to `node`, or to the best primary. Resolves with the name of the new leader's node. */

@@ -3,7 +3,7 @@ import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
-/** Creates a `BalancingPlan` that stores the list of auto-balanced processors in each context's record. Its leader does the balancing. */
+/** Creates a `BalancingPlan` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
 export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)

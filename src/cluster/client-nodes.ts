@@ -2,13 +2,13 @@ import type { MessagingPeers } from '../messaging/index.js'
 import type { Cluster } from './cluster.js'
 import { toNodeInfo } from './metadata/records.js'
 
-/** Provides the messaging layer with the nodes that the clients of each context may connect to. */
+/** Tells the messaging layer which nodes a client may connect to, for each context. */
 export function clientNodes(cluster: Cluster): MessagingPeers {
   return {
     contexts: () => {
       const { metadata } = cluster.admin
       const own = toNodeInfo(cluster.options.describe(), true)
-      // No node records means a single node. Otherwise, a renamed node is listed under its old name until the rename is recorded.
+      // A standalone node may have no record. In a cluster, a renamed node is listed under its old name until the rename is recorded.
       if (metadata.nodes.length === 0) return new Map(metadata.contexts.map(({ name }) => [name, [own]]))
       const connected = new Set(cluster.connected())
       const nodes = new Map(

@@ -193,7 +193,7 @@ export class ClusterAdministration implements Administration {
     })
   }
 
-  /** Returns the contexts. A node outside `_admin` lists only the contexts of which it is a member. */
+  /** Returns the contexts. If this node is not a member of `_admin`, it returns only the contexts that it belongs to. */
   contexts(): ContextDescription[] {
     const { metadata } = this.options.cluster.admin
     return this.#shownContexts().map(context => {
@@ -256,9 +256,7 @@ export class ClusterAdministration implements Administration {
     return this.isAdminNode ? all : all.filter(context => this.#isMember(context))
   }
 
-  /**
-   * Submits an operator's change. Only members of `_admin` accept changes, so access to a node outside `_admin` cannot alter the cluster.
-   */
+  /** Submits an operator's change. Only members of `_admin` accept changes, so that a user of any other node cannot alter the cluster. */
   async #submit(change: MetadataChange): Promise<void> {
     this.#requireAdminNode()
     // Validate here rather than in the state machine, because the log may contain arbitrary values written by earlier releases.
@@ -298,7 +296,7 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.reports.leaderOf(group) ?? null
   }
 
-  /** Picks a nominal leader for a group with no contexts, and hence no Raft log. Scripts wait for a leader before creating a context. */
+  /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before creating a context. */
   #firstPrimary({ members }: GroupRecord): string | null {
     const connected = [this.options.cluster.record?.name, ...this.options.cluster.connected()]
     const primary = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))

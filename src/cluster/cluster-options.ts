@@ -16,6 +16,6 @@ export interface ClusterOptions
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
   readonly recoveryFile?: RecoveryFile | undefined
-  /** The id of a cluster that has permanently lost its quorum. This node recovers that cluster as its sole survivor. */
+  /** The id of a cluster that has permanently lost its quorum. If set, this node recovers the cluster and becomes its only member. */
   readonly continueAlone?: string | undefined
 }

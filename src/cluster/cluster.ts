@@ -12,8 +12,8 @@ import { Startup } from './startup.js'
 const POLL_MS = 1000
 
 /**
- * This node's participation in a cluster of one or more nodes. Drives the components through startup, metadata changes, removal and
- * shutdown.
+ * Runs this node's cluster components through startup, metadata changes, removal from the cluster, and shutdown. A standalone node is a
+ * cluster of one.
  */
 export class Cluster {
   readonly admin: Components['admin']
@@ -78,7 +78,7 @@ export class Cluster {
     })
     options.consensus.subscribe({
       removed: group => void (group === ADMIN_GROUP ? this.#leave() : components.local.reconcile()),
-      // Listeners scan all contexts, so calling them for every context's election would be quadratic.
+      // Each listener scans all contexts, so notifying the listeners of every context's election would take quadratic time.
       leaderChanged: group => {
         if (group === ADMIN_GROUP) this.#notify()
       }
@@ -91,7 +91,7 @@ export class Cluster {
     return this.#components.ownRecord.current
   }
 
-  /** The split brain that this node has detected, if any: a node belongs to one cluster while another cluster lists it as a member. */
+  /** The split brain that this node has detected, if any. In a split brain, a node belongs to one cluster but is also listed by another. */
   get split(): SplitBrainObservation | undefined {
     const { rival, isSuspended } = this.bootstrapGuard
     const { rivals } = this.#components.fence
@@ -182,7 +182,7 @@ export class Cluster {
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
     // The leader disconnects a node as soon as the node's record is deleted, so Raft's removal notification may never arrive.
     if (metadata.wasNodeRemoved(this.router.node, ownId)) void this.#leave()
-    // A member is never notified if it was removed while disconnected or before it received the metadata, so it has to poll.
+    // A member misses the notification if it is removed while disconnected, or before it receives the metadata. It therefore polls.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
       void isMemberRemoved(ADMIN_GROUP, ownId, common).then(isRemoved => {
         if (isRemoved && this.admin.ownId === ownId) void this.#leave()

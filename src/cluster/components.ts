@@ -49,8 +49,8 @@ export type Components = Readonly<ReturnType<typeof createComponents>>
 const FAILING_MAX = 20
 
 /**
- * Truncates the list of failures, but retains every storage failure. Otherwise the health report would consider the omitted replicas lost,
- * and recommend quorum-loss recovery.
+ * Truncates the list of failures, but retains every storage failure. If one were omitted, the health report would consider that replica
+ * lost and recommend quorum-loss recovery.
  */
 function truncateFailures(failing: readonly ContextFailure[]): ContextFailure[] {
   const changes = failing.filter(({ work }) => work !== 'storage')
@@ -208,7 +208,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
   }
 }
 
-/** Returns the contexts in which a transformation keeps failing on this node, or has been blocked for a long time. */
+/** Returns the contexts whose event transformation keeps failing on this node or has long been blocked. */
 export function failingTransformations(eventStore: Pick<EventStore, 'stores'>): ContextFailure[] {
   return eventStore.stores().flatMap(store => {
     const reason = store.feature(transformationFeature).progress.stallReason

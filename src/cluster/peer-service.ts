@@ -50,9 +50,9 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
 }
 
 /**
- * Returns whether a member has been removed or will never be added. A node that is removed and immediately re-added may still be waiting
- * under its old id, which was never added to the group. Ids only increase and a node has at most one member per group, so a higher id on
- * the same node proves that the old id is obsolete.
+ * Returns whether a member has been removed or will never be added. If a node is removed and immediately re-added, the group may never add
+ * its old id, and the node would keep waiting under that id. Ids only increase, and a node has at most one member per group. A higher id on
+ * the same node therefore proves that the old id is obsolete.
  */
 function isRemovedOrObsolete(membership: Membership | undefined, member: number, node: string): boolean {
   const { members = [], removed = [] } = membership ?? {}

@@ -75,7 +75,7 @@ export class Startup {
     }
   }
 
-  /** Opens all groups. If `lostCluster` is this node's cluster id, first recovers that cluster from quorum loss, as decided in `decision`. */
+  /** Opens all groups. If `lostCluster` is this node's cluster id, first performs the quorum-loss recovery that `decision` describes. */
   async #openGroups(
     logs: readonly OpenedGroup[],
     lostCluster: string | undefined,
@@ -109,7 +109,7 @@ export class Startup {
     await eventStore.integrity.start()
   }
 
-  /** Opens `_admin`, and resolves with the position of the checkpoint from which its log was replayed. */
+  /** Opens `_admin`. Resolves with the position of the checkpoint at which log replay started. */
   async #openMetadata(
     logs: readonly OpenedGroup[],
     lostCluster: string | undefined,

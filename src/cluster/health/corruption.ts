@@ -4,13 +4,13 @@ import type { TokenRange } from '../../storage/index.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
 import { type FindingText, findNode, nodeUrl } from './phrases.js'
 
-/** The remaining redundancy of a context's corrupt events. */
+/** How many intact replicas remain of a context's corrupt events. */
 export interface IntactReplicaCount {
   /** The nodes whose replicas have corrupt events. */
   readonly nodes: readonly string[]
   /** The number of intact, reachable replicas of the worst-affected event. */
   readonly intact: number
-  /** The token ranges of the events that have exactly `intact` intact replicas. */
+  /** The token ranges of the worst-affected events. */
   readonly ranges: readonly TokenRange[]
   /** The number of replicas that the context should have. */
   readonly desired: number
@@ -18,7 +18,7 @@ export interface IntactReplicaCount {
 
 const MANUAL = 'see docs/how-to/repair-corruption.md'
 
-/** Counts the intact replicas of a context's corrupt events. Returns undefined if no replica is known to be corrupt. */
+/** Counts the replicas on which a context's corrupt events are still intact. Returns undefined if no corruption is known. */
 export function countIntactReplicas({ members }: ContextObservation): IntactReplicaCount | undefined {
   const replicas = members.filter(isReplica)
   const affected = replicas.filter(({ corrupt }) => corrupt !== undefined)

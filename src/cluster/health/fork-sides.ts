@@ -3,7 +3,7 @@ import type { ContextObservation, ForkObservation } from './observation.js'
 /** One side of a fork: the members that are known to share a history. */
 export interface ForkSide {
   readonly nodes: readonly string[]
-  /** Whether this side's reachable primaries, including stopped ones, could elect a leader. */
+  /** Whether this side has enough reachable primaries to elect a leader. Primaries whose replicas have stopped count too. */
   readonly hasQuorum: boolean
 }
 
@@ -11,7 +11,10 @@ export interface ForkSide {
 export interface ForkSides {
   /** The reported forks, sorted by node so that all nodes give the same advice. Never empty. */
   readonly forks: readonly ForkObservation[]
-  /** Nodes whose replicas stopped on a conflict that the peer has since discarded. The sides are meaningless until these nodes restart. */
+  /**
+   * The nodes whose replicas stopped because of a conflicting history that the peer no longer has. Until these nodes restart, `own` and
+   * `other` are meaningless.
+   */
   readonly outdated: readonly string[]
   /** The side of the node that reported the first fork. */
   readonly own: ForkSide
@@ -19,7 +22,7 @@ export interface ForkSides {
   readonly other: ForkSide
 }
 
-/** Partitions a context's members by the forks that they report, assuming two histories. Returns undefined if no fork is reported. */
+/** Splits a context's members into two sides, based on the reported forks. Assumes two histories. Returns undefined if there is no fork. */
 export function findForkSides(facts: ContextObservation): ForkSides | undefined {
   const { forks: reported = [], members, leader, primaries } = facts
   const forks = reported

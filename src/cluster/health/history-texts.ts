@@ -13,10 +13,10 @@ import {
 import { areWritesBlocked } from './problems.js'
 
 const FORKED_HISTORY = 'see docs/how-to/resolve-a-forked-history.md'
-/** The maximum number of contexts whose log positions a finding lists. More would bury the remedy, and the node's log lists them all. */
+/** A finding lists the log positions of at most this many contexts, so as not to bury the remedy. The node logs all of them. */
 const HEADS_MAX = 3
 
-/** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
+/** Describes a `historyForked` finding. One finding covers all contexts in which the same members have conflicting histories. */
 export function describeFork(subject: FindingSubject, facts: ClusterObservation): FindingText {
   const contexts = findContexts(subject.contexts, facts)
   const { forks, outdated, own, other } = findForkSides(contexts[0]!)!
@@ -62,11 +62,11 @@ function forkTitle(contexts: readonly ContextObservation[], predicate: string): 
   return blocked.length === 0 ? `The ${history}` : `${outageTitle(blocked)}: the ${history}`
 }
 
-/** Describes the steps that leave all members with the history of `winner`. */
+/** Describes the steps that make all members adopt the history of `winner`. */
 function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservation): string {
   const goal = `To keep the history on ${formatList(winner.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
-  // An unreachable winner may have been wiped, in which case the losing side has the only remaining replicas.
+  // An unreachable node on the winning side may have been wiped. The losing side would then have the only remaining replicas.
   const unreachable = winner.nodes.filter(node => !isConnected(node))
   const survivor = facts.nodes.find(({ name }) => winner.nodes.includes(name) && isConnected(name))
   if (survivor === undefined) return `${goal}: start ${formatList(unreachable)}, and check the status again`

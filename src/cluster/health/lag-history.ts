@@ -31,7 +31,7 @@ export class LagHistory {
     if (samples.length > SAMPLES_MAX) samples.splice(this.#indexToEvict(sample.atMs), 1)
   }
 
-  /** Returns the index of the sample to evict: the sample that leaves the smallest time gap relative to its age. */
+  /** Returns the index of the sample to evict. Picks the one whose removal leaves the smallest time gap, relative to the sample's age. */
   #indexToEvict(nowMs: number): number {
     const samples = this.#samples
     let index = 1
@@ -45,7 +45,7 @@ export class LagHistory {
     return index
   }
 
-  /** Estimates the lag of a member that has the entries up to index `match`, given the log's current size. */
+  /** Estimates the lag of a member whose log ends at index `match`. `now` is the current size of the leader's log. */
   lag(match: number, now: LogSample): Lag {
     if (match >= now.last) return { entries: 0, bytes: 0, ms: 0 }
     const samples = [...this.#samples, now]

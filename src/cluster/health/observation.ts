@@ -11,7 +11,7 @@ export interface ClusterObservation {
   readonly split?: SplitBrainObservation | undefined
   readonly nodes: readonly NodeObservation[]
   readonly contexts: readonly ContextObservation[]
-  /** The state of `_admin`, which determines which remedies can work. Needed because `contexts` omits `_admin` on non-member nodes. */
+  /** The state of `_admin`, which determines which remedies can work. `contexts` usually omits `_admin` if this node is not a member. */
   readonly admin?: ContextObservation | undefined
   readonly http?: HttpEndpoint | undefined
 }
@@ -34,7 +34,7 @@ export interface SplitBrainObservation {
 }
 
 export interface NodeObservation extends NodeInfo {
-  /** Whether the node is running but is not in a cluster, which means that it has lost its data. */
+  /** Whether the node has lost its data: it is running, but reports that it is not in a cluster. */
   readonly isEmpty: boolean
   readonly failing?: readonly ContextFailure[]
   /** Why the node's scrub is failing or overdue. */
@@ -64,7 +64,7 @@ export interface ContextObservation {
 /** A fork in a context's history, as reported by `node`. */
 export interface ForkObservation extends Fork {
   readonly node: string
-  /** Whether the peer has since been removed, wiped or restored, so that the fork may no longer exist. */
+  /** Whether the fork may no longer exist, because the peer has since been removed, wiped or restored. */
   readonly isOutdated: boolean
 }
 
@@ -76,7 +76,7 @@ export interface MemberObservation {
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean
-  /** The offload watermark: the member may have offloaded the events before this token to a SECONDARY. */
+  /** The offload watermark. Events before this token may have been moved from this member to a SECONDARY. */
   readonly offloadedBefore?: number | undefined
 }
 

@@ -39,7 +39,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
   }
 }
 
-/** Returns `_admin` on a node that normally hides it, if the `_admin` replicas have diverged. This node's own replica may be affected. */
+/** A non-member normally hides `_admin`. Returns it anyway if its replicas have diverged, because this node also holds a replica. */
 function hiddenAdmin(indexed: IndexedSources): ContextObservation[] {
   const { admin } = indexed.metadata
   if (indexed.contexts.some(({ group }) => group === admin.group)) return []
@@ -91,7 +91,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
   }
 }
 
-/** Marks a reported fork as outdated if the peer's replica has changed. An outdated fork that only blocked an election is dropped. */
+/** Marks a reported fork as outdated if the peer's replica has changed. Omits an outdated fork of kind `blockedElection`. */
 function forkFacts(
   node: string,
   fork: Fork,
@@ -103,7 +103,7 @@ function forkFacts(
   const { member = peerId, term = peerHead.term } = groups?.get(group) ?? {}
   const isPeerRemoved =
     !nodes.some(({ name }) => name === peer) || reports.isEmpty(peer) || groups?.has(group) === false
-  // A member's term can decrease only through a restore.
+  // A member's term decreases only if the member is restored from an older copy.
   const isOutdated = isPeerRemoved || member !== peerId || term < peerHead.term
   return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
 }
@@ -114,8 +114,8 @@ function offloadedBefore(report: GroupReport | undefined): number | undefined {
 }
 
 /**
- * Returns whether any connected replica, including a departing replica, has all events. A node that has not sent a report yet is assumed to
- * have all events.
+ * Returns whether any connected replica has all events, even a replica that is being removed. A node that has not sent a report yet is
+ * assumed to have all events.
  */
 function hasCompleteReplica(group: number, { connected, groupsOf, reports }: IndexedSources): boolean {
   return [...connected].some(node => {

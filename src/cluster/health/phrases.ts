@@ -20,7 +20,7 @@ export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterObser
   return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
 }
 
-/** Names the operations that an outage of these contexts blocks: appends, or configuration changes if only `_admin` is affected. */
+/** Names the operations that are blocked while these contexts are down: appends, or configuration changes if only `_admin` is down. */
 export function blockedOperations(contexts: readonly string[]): string {
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   return stores.length === 0 ? 'changes to nodes, contexts and users' : `appends to ${formatList(stores)}`
@@ -32,7 +32,7 @@ export function outageTitle(contexts: readonly string[]): string {
   return `${operations[0]!.toUpperCase()}${operations.slice(1)} are blocked`
 }
 
-/** Returns the command that rejoins the node `name` to the cluster through an existing member. */
+/** Returns the command that makes the node `name` rejoin the cluster by contacting the member `through`. */
 export function registerCommand(name: string, through: string, facts: ClusterObservation): string {
   const newcomer = findNode(name, facts)
   const member = findNode(through, facts)

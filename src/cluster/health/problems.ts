@@ -97,7 +97,7 @@ function withHistoryProblems(facts: ContextObservation): Problem[] {
   ]
 }
 
-/** Returns one problem for all members that report the fork. With separate advice per member, an operator might wipe a quorum. */
+/** Returns a single problem for all members that report the fork. If each member had its own advice, an operator might wipe a majority. */
 function forkIn(facts: ContextObservation): Problem[] {
   const sides = findForkSides(facts)
   if (sides === undefined) return []

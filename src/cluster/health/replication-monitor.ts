@@ -22,7 +22,7 @@ export interface ReplicaStatus {
   readonly followers: readonly FollowerStatus[]
 }
 
-/** A member's replication lag. If the member fell behind before this node started, the bytes and time are lower bounds. */
+/** A member's replication lag. If the member was already behind when this node started, the lag in bytes and time is a lower bound. */
 export interface FollowerStatus {
   readonly node: string
   readonly role: string
@@ -57,7 +57,7 @@ export class ReplicationMonitor {
       const status = this.options.consensus.status(context.group)
       if (status === undefined) return context.group === ADMIN_GROUP ? this.#corruptAdmin() : []
       const { role, term, commit, applied, failure } = status
-      // Nodes outside `_admin` also replicate its log, but are not shown to operators as members.
+      // Nodes outside `_admin` also replicate the `_admin` log, but operators should not see them as members.
       const desired = new Set(metadata.groupOf(context).members.map(({ node }) => node))
       const followers = this.followers(status).filter(
         ({ node }) => context.group !== ADMIN_GROUP || desired.has(node)

@@ -16,7 +16,7 @@ export type FindingKind =
   | 'noLeader'
   /** An active backup that must acknowledge every append is unavailable. */
   | 'backupMissing'
-  /** A node's disk is full. The finding is `broken` if too few primaries can still write to form a quorum. */
+  /** A node's disk is full. The finding is `broken` if the primaries that can still write do not form a quorum. */
   | 'disksFull'
   /** The node is unreachable. */
   | 'nodeSilent'

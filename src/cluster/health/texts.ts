@@ -158,7 +158,7 @@ function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterObserva
   }
 }
 
-/** Returns the quorum-loss recovery command, addressed to a node that still has a replica. It must come last in the remedy. */
+/** Returns the command for quorum-loss recovery, which targets a node that still has a replica. The command must end the remedy text. */
 function recoveryCommand(contexts: readonly string[], facts: ClusterObservation): string {
   // A single context can be recovered only while `_admin` has a quorum.
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
@@ -171,7 +171,7 @@ function recoveryCommand(contexts: readonly string[], facts: ClusterObservation)
 
 /**
  * Returns the node with the most healthy replicas of these contexts. `_admin` only breaks ties, because every node has the metadata. A
- * replica scores half if it is corrupt, or if it has offloaded events that become unreachable when the other nodes leave the cluster.
+ * corrupt replica counts as half. So does one that has offloaded events, which would become unreachable once the other nodes have left.
  */
 function bestSurvivor(
   contexts: readonly ContextObservation[],
@@ -228,7 +228,7 @@ function outageCause(subject: FindingSubject, facts: ClusterObservation) {
   }
 }
 
-/** Describes a quorum loss in which running nodes cannot open their replicas. Each node's reported reason explains the fix. */
+/** Describes a quorum loss caused by running nodes that cannot open their replicas. Quotes each node's reason, which explains the fix. */
 function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterObservation) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)

@@ -14,12 +14,12 @@ export interface AddressRelocatorOptions extends ComponentOptions {
   readonly changed: () => void
 }
 
-/** How many polls to dial a node's new address before trying its old one, and vice versa. Must outlast a connect attempt and backoff. */
+/** Dialling alternates between a node's new and old address after this many polls. Must outlast a connect attempt and its backoff. */
 const POLLS_PER_ADDRESS = 5
 
 /**
- * Applies `recovery.json`. The file only says where to dial each node and never rewrites replicated state, so nodes with different files
- * cannot diverge. Once a node runs at its new address, it records the move in `_admin` like any other change.
+ * Applies `recovery.json`, which lists new node addresses. The file only determines which address is dialled. It never rewrites replicated
+ * state, so nodes with different files cannot diverge. A node that is running at its new address records the move through the `_admin` log.
  */
 export class AddressRelocator {
   /** The new addresses, by member id. Empty once all of them have been recorded. */
@@ -31,7 +31,7 @@ export class AddressRelocator {
 
   constructor(private readonly options: AddressRelocatorOptions) {}
 
-  /** Whether this node runs at its new address while `_admin` still records the old address. */
+  /** Whether this node is running at its new address, but `_admin` still has the old address. */
   get isMoving(): boolean {
     const { ownId, isJournalLost } = this.options.admin
     return (
@@ -41,8 +41,8 @@ export class AddressRelocator {
   }
 
   /**
-   * Loads the file, and throws if it does not match the cluster. A single node ignores the file, and takes its name and address from its
-   * properties.
+   * Loads the file, and throws if it does not match the cluster. In a single-node cluster the file is ignored, because the node takes its
+   * name and address from its properties.
    */
   open(): void {
     const { recoveryFile: file, admin, describe, link, log } = this.options
@@ -66,8 +66,8 @@ export class AddressRelocator {
   }
 
   /**
-   * Maps each member id to its current node name. A context's Raft group records a rename later than `_admin` does, and may need the
-   * renamed member's vote to commit that record.
+   * Maps each member id to its current node name. A context's Raft group learns of a rename later than `_admin` does, and may need the
+   * renamed member's vote to commit the rename.
    */
   nodesOfMembers(): ReadonlyMap<number, string> {
     const { nodes, groups } = this.options.admin.metadata
@@ -108,8 +108,8 @@ export class AddressRelocator {
   }
 
   /**
-   * Sends the idempotent `moveNode` change to every connected node. This node may not know who leads `_admin`, because a leader that has
-   * only the old address cannot reach it.
+   * Sends the idempotent `moveNode` change to every connected node, because this node may not know the leader of `_admin`. A leader that
+   * has only this node's old address cannot reach it.
    */
   async #submitMove(): Promise<void> {
     const { admin, changes, rpc, connected, log } = this.options

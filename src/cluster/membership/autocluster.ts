@@ -36,7 +36,7 @@ export interface AutoclusterOptions {
   readonly onWaiting: (reason: string | undefined) => void
 }
 
-/** How long an empty first node listens for peers before bootstrapping. Peers redial a disconnected member at least once a second. */
+/** How long the first node, if empty, waits for peers before bootstrapping. Peers redial a disconnected member at least once a second. */
 const LISTEN_MS = 2000
 const RETRY_MS = 1000
 /** The interval at which an unchanged failure is logged again. */

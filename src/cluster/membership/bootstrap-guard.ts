@@ -24,8 +24,9 @@ const CALLER_VALID_MS = 10_000
 
 /**
  * Prevents an empty `autocluster.first` node from bootstrapping a second cluster, and limits the impact of a split brain (ADR 26). The node
- * cannot tell unreachable peers from no peers, so every bootstrap is provisional. Its original cluster may still connect later. If the node
- * has stored nothing by then, it discards the cluster that it bootstrapped. Otherwise it rejects appends until an operator intervenes.
+ * cannot tell whether it has no peers or they are merely unreachable, so every bootstrap is provisional. If its original cluster connects
+ * later and the node has stored nothing yet, it discards the new cluster. If it has stored data, it rejects appends until an operator
+ * intervenes.
  */
 export class BootstrapGuard {
   /** Called after a provisional cluster has been discarded, so that the node can join the existing one. */
@@ -44,7 +45,7 @@ export class BootstrapGuard {
     })
   }
 
-  /** The name of a recently connected node whose cluster is not this node's cluster, but still lists this node as a member. */
+  /** The name of a recently connected node from another cluster, if that cluster still lists this node as a member. */
   get rival(): string | undefined {
     const caller = this.#caller
     if (caller === undefined || this.options.admin.metadata.cluster === undefined) return undefined
@@ -111,7 +112,7 @@ export class BootstrapGuard {
     this.#isChecking = false
   }
 
-  /** Restores an append suspension from a previous run. Must be called before clients are served. */
+  /** Suspends appends if they were suspended before the restart. Must be called before clients are served. */
   async open(): Promise<void> {
     if (await this.options.markers.has('founding', '')) await this.#recordBootstrap()
     const { cluster, nodes } = this.options.admin.metadata
@@ -175,8 +176,8 @@ export class BootstrapGuard {
   }
 
   /**
-   * Returns whether a handshake comes from another cluster. Nodes fenced by quorum-loss recovery do not count, as they may keep dialling
-   * forever.
+   * Returns whether a handshake comes from another cluster. Ignores nodes that were fenced off by a quorum-loss recovery, because they may
+   * keep dialling forever.
    */
   #isForeign({ cluster }: PeerHandshake): boolean {
     const { metadata, clusterId } = this.options.admin

@@ -33,7 +33,7 @@ const NO_PROGRESS_MS = 60_000
 const NO_OLD_EVENTS_MS = 5 * 60_000
 const OR_REVERT = 'or revert the change'
 
-/** Returns `before` if the change has not advanced since then, and otherwise a new progress record at `nowMs`. */
+/** Returns a new progress record, stamped with `nowMs`, if the membership change has advanced. Otherwise returns `before`. */
 export function trackProgress(
   before: ChangeProgress | undefined,
   facts: PendingChangeState,
@@ -43,8 +43,8 @@ export function trackProgress(
   // Ignore members that are caught up: their match index advances with every append, regardless of the change.
   const behind = peers.filter(peer => !hasCaughtUp(peer, facts) && peer.isActive).map(({ match }) => match)
   const fingerprint = JSON.stringify([membership.members, membership.conf.outgoing, behind, oldEventsHeld])
-  // A pending state transfer is treated as progress. If the transfer stalls, it times out and is reported as a transfer failure. If it has
-  // not started yet, it is merely queued behind other contexts.
+  // A pending state transfer counts as progress. A stalled transfer times out and is reported separately, and a transfer that has not
+  // started is merely queued behind those of other contexts.
   const isCatchingUp = peers.some(({ isActive, state }) => isActive && state !== 'replicate')
   return before?.fingerprint === fingerprint && !isCatchingUp ? before : { fingerprint, atMs: nowMs }
 }

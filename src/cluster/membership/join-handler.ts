@@ -33,7 +33,7 @@ export class JoinHandler {
     try {
       return await admit(request, this.options)
     } catch (error) {
-      // Nodes that start together routinely send their requests too early, which does not merit a warning.
+      // When nodes start together, join requests routinely arrive too early. Do not log a warning for those.
       if (isForming(this.options)) throw error
       const { name, internalHost, internalPort } = request.node
       const address = formatAddress(internalHost, internalPort)
@@ -102,7 +102,8 @@ async function admit(
     await sequencer.readBarrier?.(ADMIN_GROUP)
     rejectEmptySecondary(admin.metadata, node.name)
   }
-  // Wait until this node has applied the registration. A stale record would hold an id that was removed or whose votes are lost.
+  // Wait until this node has applied the registration. Until then, the caller's record may hold an old id that must not be used again: the
+  // id was removed, or its votes were lost.
   if (
     callerCluster === undefined &&
     !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: clock.now() }))
@@ -122,9 +123,9 @@ async function admit(
 }
 
 /**
- * Rejects the automatic rejoin of an empty SECONDARY, because an unmounted volume looks like a new disk. Primaries would offload events to
- * the bare mount point, and mounting the volume later would hide the only copy of those events. Only an operator can tell an unmounted
- * volume from a new disk (ADR 25).
+ * Rejects the automatic rejoin of an empty SECONDARY, whose volume may simply not be mounted. Primaries would offload events to the bare
+ * mount point, and mounting the volume later would hide the only copy of those events. Only an operator can tell an unmounted volume from a
+ * new disk (ADR 25).
  */
 function rejectEmptySecondary(metadata: ClusterMetadata, name: string): void {
   const contexts = metadata.contexts

@@ -9,7 +9,7 @@ export interface JoinOptions {
   readonly first: PeerAddress
   /** The contexts to join. `all` includes `_admin`. With an empty list, the node joins the cluster but no context. */
   readonly contexts: 'all' | readonly string[]
-  /** Whether autocluster initiated the join, in which case no operator has checked why the node is empty. */
+  /** Whether autocluster initiated the join. If so, no operator has checked why the node is empty. */
   readonly isAutomatic?: boolean
 }
 

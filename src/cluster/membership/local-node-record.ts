@@ -8,7 +8,7 @@ import { isSameNodeAddress } from './recovery-file.js'
 
 export interface LocalNodeRecordOptions extends ComponentOptions {
   readonly changes: MetadataWriter
-  /** Returns whether this node runs at a new address from `recovery.json` that has not been recorded yet. */
+  /** Returns whether this node is running at a new address from `recovery.json`, but `_admin` has not recorded the move yet. */
   readonly isMoving: () => boolean
 }
 
@@ -56,8 +56,9 @@ export class LocalNodeRecord {
 }
 
 /**
- * Returns how this node's record must change, if at all. Throws AXONIQ-2500 if a node with peers has a new name or internal address,
- * because its peers could not reach it. A single node may change both, since containers often get a new host name on every start.
+ * Returns the change that brings this node's record up to date, if any. Throws AXONIQ-2500 if the node's name or internal address has
+ * changed, because its peers could not reach it. A node without peers may change both, since containers often get a new host name on every
+ * start.
  */
 function planRecordUpdate(
   metadata: ClusterMetadata,

@@ -7,7 +7,7 @@ export interface LeaderView {
   /** The index of the last entry in the leader's log. */
   readonly last: number
   readonly peers: readonly PeerStatus[]
-  /** Monotonic time at which this leader first observed the desired membership. A member that died before then may still appear active. */
+  /** Monotonic time at which this leader first saw the desired membership. A member that died earlier may still appear to be active. */
   readonly sinceMs: number
 }
 
@@ -22,18 +22,15 @@ export type MembershipStep =
 /** The maximum lag, in entries, at which a member can be promoted to PRIMARY or ACTIVE_BACKUP. */
 const LAG_MAX = 1000
 
-/**
- * Ranks each role by what is blocked when a member in that role is unavailable: 2 for elections and appends, 1 for appends, 0.5 for reads
- * of old events, and 0 for nothing.
- */
+/** Ranks each role by what its outage can block: 2 for elections and appends, 1 for appends, 0.5 for reads of old events, 0 for nothing. */
 const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.5, MESSAGING_ONLY: 0 }
 
 /**
- * Returns the next step from a group's actual members towards the desired ones. The leader executes the step and calls this again, so a
- * leader failure between steps loses nothing, and only the latest desired state matters.
+ * Returns the next step from a group's actual members towards the desired ones. The leader executes the step and then calls this function
+ * again. Nothing is lost if the leader fails between steps, and only the latest desired state matters.
  *
- * New primaries and active backups start as PASSIVE_BACKUP, which the group never waits for: they may have a large store to copy, or may
- * never start.
+ * New primaries and active backups are first added as PASSIVE_BACKUP, a role that the group never waits for. A new member may have a large
+ * store to copy, or may never come online.
  */
 export function nextStep(desired: readonly Member[], view: LeaderView): MembershipStep {
   const { membership, peers } = view
@@ -69,7 +66,8 @@ export function nextStepRetaining(
   view: LeaderView
 ): MembershipStep {
   const { membership } = view
-  // `nextStep` cannot apply `mustLeadMeanwhile` itself: in the list passed below, each needed member replaces its node's desired member.
+  // Apply `mustLeadMeanwhile` here, because it needs the real desired members. `nextStep` receives a modified list, in which each needed
+  // member replaces the desired member on the same node.
   const mustStay = (member: Member) =>
     needed.length > 0 &&
     !needed.some(({ id }) => id === member.id) &&
@@ -103,7 +101,7 @@ function removalOfDead(
   return removed && removal(removed, desired, view.membership)
 }
 
-/** Adds the missing members. A node has at most one member per group, so a new member waits until its predecessor has been removed. */
+/** Adds the missing members. A node has at most one member per group, so its old member must be removed before its new one is added. */
 function joins(desired: readonly Member[], { members }: Membership): MemberChange[] {
   return desired
     .filter(({ id, node }) => !members.some(member => member.id === id || member.node === node))
@@ -140,20 +138,20 @@ function departure(
   const demoted = desired.filter(member => rankChange(membership, member) < 0)
   const candidates = [...departing, ...demoted].filter(member => mayLeave(member, desired, view))
   const primaries = desired.filter(({ role }) => role === 'PRIMARY')
-  // First remove a member whose node is desired under a new id. If it became the last primary, it could never be replaced.
+  // If a node is to become a primary under a new id, remove its old member first. As the last primary, that member could never be replaced.
   const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
     ? undefined
     : candidates.find(({ node }) => primaries.some(member => member.node === node))
   const next = urgent ?? candidates.find(({ id }) => id !== self) ?? candidates[0]
   if (next === undefined) return undefined
-  // Demote a dead member to PASSIVE_BACKUP, because an active backup would have to catch up first.
+  // Demote a dead member to PASSIVE_BACKUP regardless of its desired role. To become an active backup, it would have to catch up first.
   const isResponding = next.id === self || view.peers.some(({ id, isActive }) => id === next.id && isActive)
   if (demoted.includes(next))
     return [{ kind: 'role', id: next.id, role: isResponding ? next.role : 'PASSIVE_BACKUP' }]
   return removal(next, desired, membership)
 }
 
-/** Removes a member. If its node should be a member under a new id, the same change adds the new member. */
+/** Removes a member. If the node is to stay in the group under a new id, the same change also adds its new member. */
 function removal(member: Member, desired: readonly Member[], membership: Membership): MemberChange[] {
   const successor = desired.find(
     ({ node, id }) => node === member.node && roleOf(membership, { id }) === undefined
@@ -171,8 +169,9 @@ function mayLeave(member: Member, desired: readonly Member[], view: LeaderView):
 }
 
 /**
- * Returns whether `member` must stay to lead the group temporarily. This happens when the only desired primary and the only other current
- * primary are on the same node. A node has one replica per group, so its old replica must be removed before the new one can catch up.
+ * Returns whether `member` must stay as the interim leader. This happens when the only desired primary is replacing an old replica on the
+ * same node, and that replica is the only current primary besides `member`. A node has one replica per group, so the old replica must be
+ * removed before the new one can catch up.
  */
 function mustLeadMeanwhile(member: Member, desired: readonly Member[], membership: Membership): boolean {
   const [next, ...more] = desired.filter(({ role }) => role === 'PRIMARY')

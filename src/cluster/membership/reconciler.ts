@@ -22,7 +22,7 @@ export interface MembershipReconcilerOptions extends ComponentOptions {
   readonly report: (revisions: readonly (readonly [number, number])[]) => Promise<void>
 }
 
-/** A membership revision that has not taken effect yet, as tracked by this node during one term as leader. */
+/** A membership revision that has not taken effect yet. The leader tracks it for the duration of one term. */
 interface PendingChange {
   readonly context: string
   readonly revision: number
@@ -132,7 +132,8 @@ export class MembershipReconciler {
   ): { step: MembershipStep; needed?: readonly Member[] } {
     const metadata = this.options.metadata()
     if (this.#changing.has(context.group)) return { step: PREVIOUS_CHANGE }
-    // An unknown id means stale metadata. Acting on it would remove recently added members, and a removed id can never rejoin.
+    // If the metadata does not know a member's id, the metadata is stale. Acting on it would remove recently added members, and a removed
+    // id can never rejoin.
     if (status.membership.members.some(({ id }) => !metadata.hasAssignedId(id)))
       return { step: STALE_METADATA }
     const needed = this.options.needed(context, status.membership.members)

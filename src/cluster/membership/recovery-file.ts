@@ -45,10 +45,7 @@ export class RecoveryFile {
     this.#entries = entries
   }
 
-  /**
-   * Returns the new addresses by member id, including those of nodes that have already moved. Throws if the file does not match these
-   * nodes.
-   */
+  /** Returns the new addresses by member id, even for nodes that have already moved. Throws if the file does not match `nodes`. */
   addressesOf(nodes: readonly NodeRecord[]): ReadonlyMap<number, NodeAddress> {
     const addresses = new Map<number, NodeAddress>()
     for (const { name, oldName = name, internalHostName, grpcInternalPort } of this.#entries) {
@@ -81,7 +78,7 @@ export class RecoveryFile {
     return addresses
   }
 
-  /** Throws if this node's entry contradicts the client address in its properties. Clients always get the address from the properties. */
+  /** Throws if the file and the properties disagree on this node's client address. Clients always get the one in the properties. */
   checkClientAddress(node: NodeDescription): void {
     const entry = this.#entries.find(({ name }) => name === node.name)
     const started = { hostName: node.host, grpcPort: node.grpcPort, httpPort: node.httpPort }

@@ -11,13 +11,13 @@ export interface RejoinerOptions extends ComponentOptions {
 }
 
 const RETRY_MS = 250
-/** Delays the log line that suggests quorum-loss recovery. A healthy cluster responds within this time. */
+/** How long to wait before logging the advice to use quorum-loss recovery. A healthy cluster responds within this time. */
 const FIRST_LOG_DELAY_MS = 5000
 const REPEAT_LOG_MS = 60_000
 
 /**
- * Obtains a new member id for a node that has lost its journal, and therefore the record of its votes. No group runs on this node until a
- * quorum of `_admin` has assigned the id. Meanwhile its state and events are left untouched, because they may be the last copy.
+ * Obtains a new member id for a node that has lost its journal, and therefore the record of its votes. No group runs on the node until a
+ * quorum of `_admin` has assigned the id. Meanwhile the node's state and events are left untouched, because they may be the last copy.
  */
 export class Rejoiner {
   #lastFailure = 'no other node has responded yet'

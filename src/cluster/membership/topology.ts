@@ -34,7 +34,7 @@ export class Topology {
     this.options.link.setMembers(new Map(Object.entries(nodes)))
   }
 
-  /** Disconnects from a cluster before quorum-loss recovery, and never connects under its id again. */
+  /** Disconnects from `cluster` before a quorum-loss recovery. This node never connects with that cluster id again. */
   abandon(cluster: string, temporaryId: string): void {
     this.#abandoned = cluster
     this.set(temporaryId, {})

@@ -32,7 +32,7 @@ export type MembershipState =
       readonly member: number
       readonly nodes: Readonly<Record<string, PeerAddress>>
     }
-  /** The node has been removed from the cluster and is removing its replicas. If `asNew` is set, it is uninitialised afterwards. */
+  /** The node has been removed from the cluster and is removing its replicas. With `asNew`, it then returns to the uninitialised state. */
   | { readonly kind: 'leaving'; readonly cluster: string | undefined; readonly asNew?: boolean }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
@@ -50,7 +50,7 @@ export interface AdminGroupOptions {
   readonly log: Logger
   /** The metadata changes that this node supports. */
   readonly schema: ChangeSchema
-  /** Reconciles this node with the changed metadata. If this node proposed the change, the proposer waits for the returned promise. */
+  /** Reconciles this node with the changed metadata. If this node proposed the change, `propose` waits for the returned promise. */
   readonly onChange: () => Promise<void>
   /** Called synchronously with the contexts that a change has deleted, including during log replay at startup. */
   readonly onContextsDeleted: (
@@ -113,7 +113,7 @@ export class AdminGroup {
   /** This node's member id in `_admin`, or undefined if it does not belong to a cluster. */
   get ownId(): number | undefined {
     if (this.#membershipState?.kind === 'joining') return this.#membershipState.member
-    // This runs for every client call, so avoid `applied`, which copies the log's history.
+    // This getter runs for every client call, so avoid reading `applied`, which copies the log's history.
     return this.#isRunning
       ? this.options.consensus.membershipOf(ADMIN_GROUP)?.self
       : this.#corruptAt?.membership?.self
@@ -134,9 +134,7 @@ export class AdminGroup {
     return newestFeatureVersion(this.options.schema)
   }
 
-  /**
-   * Returns the kinds and fields in `change` that some node may not support. An older node would skip them, and its metadata would diverge.
-   */
+  /** Returns the kinds and fields in `change` that not all nodes are known to support. An older node would skip them and diverge. */
   unsupportedFieldsIn(change: MetadataChange): readonly string[] {
     return fieldsNewerThan(this.#featureVersion, change, this.options.schema)
   }
@@ -191,8 +189,8 @@ export class AdminGroup {
   }
 
   /**
-   * Starts the group after a cluster has admitted this node. The admission is persisted first, so that a restart never bootstraps a
-   * cluster.
+   * Starts the group after a cluster has admitted this node. The admission is persisted first, so that the node does not bootstrap its own
+   * cluster after a restart.
    */
   async join(membershipState: Extract<MembershipState, { kind: 'joining' }>): Promise<void> {
     const position = { ...START, membership: pendingMembership(membershipState.member) }
@@ -216,8 +214,8 @@ export class AdminGroup {
   }
 
   /**
-   * Leaves the cluster. `removeEverything` must be idempotent, because it runs again after a crash. Afterwards the node waits for an
-   * operator to register it, unless `asNew` returns it to the uninitialised state.
+   * Leaves the cluster. The node then waits for an operator to register it, or returns to the uninitialised state if `asNew` is set.
+   * `removeEverything` must be idempotent, because it runs again after a crash.
    */
   async leave(removeEverything: () => Promise<void>, { asNew = false } = {}): Promise<void> {
     const { sequencer } = this.options

@@ -46,7 +46,7 @@ export class BackedUpMetadata {
     return this.state.contexts.filter(({ replicationGroup }) => groups.has(replicationGroup))
   }
 
-  /** Returns the metadata as if `node` had bootstrapped the cluster and were its only node. Throws AXONIQ-2308 if a new name is invalid. */
+  /** Returns the metadata rewritten for a cluster that consists only of `node`. Throws AXONIQ-2308 if a new context name is invalid. */
   toSingleNode({ cluster, node, names }: RestoreTarget): MetadataState {
     let { state } = this
     for (const { name } of this.state.contexts)

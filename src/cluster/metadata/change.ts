@@ -39,7 +39,7 @@ export type MetadataChange =
       readonly node: NodeDescription
       readonly template: ClusterTemplate
     }
-  /** Adds the record of a standalone node that was initialised by a release without node records. */
+  /** Adds the missing record of a standalone node. Early releases initialised such nodes without writing a record. */
   | { readonly kind: 'adoptNode'; readonly cluster: string; readonly node: NodeDescription }
   | {
       readonly kind: 'registerNode'
@@ -49,7 +49,7 @@ export type MetadataChange =
     }
   /** Updates a node's record. `name` is its name before the change. */
   | { readonly kind: 'describeNode'; readonly name: string; readonly node: NodeDescription }
-  /** Records a new name or internal address for the node with this member id in `_admin`. */
+  /** Records a node's new name or internal address. `member` is the node's member id in `_admin`. */
   | ({ readonly kind: 'moveNode'; readonly member: number } & NodeAddress)
   | { readonly kind: 'unregisterNode'; readonly name: string; readonly atMs: number }
   | {
@@ -79,7 +79,7 @@ export type MetadataChange =
       readonly replicationGroup: string
       readonly metaData: Readonly<Record<string, string>>
       readonly dcb?: boolean
-      /** The members of the replication group, if it has to be created. Defaults to the primaries of `_admin` when absent or empty. */
+      /** The members of the replication group, if the group has to be created. If absent or empty, the primaries of `_admin` are used. */
       readonly roles?: readonly NodeAndRole[]
       readonly atMs?: number
       /** The id of the preserved context that previously had this name. */
@@ -108,11 +108,11 @@ export type MetadataChange =
       readonly cluster: string
       readonly member: number
       readonly node?: string
-      /** Maps Raft group to the survivor's member id, for contexts in which its removal was pending but its replica still exists. */
+      /** The survivor's member id by Raft group. Lists only the groups that were removing the survivor while it still had a replica. */
       readonly copies?: Readonly<Record<number, number>>
       readonly recovery?: RecoveryDecision
     }
-  /** Quorum-loss recovery of the contexts in `recovery`, which all belong to `group`: this member becomes their only replica. */
+  /** Quorum-loss recovery of the contexts listed in `recovery`, all of which belong to `group`. This member becomes their only replica. */
   | {
       readonly kind: 'continueContexts'
       readonly group: string

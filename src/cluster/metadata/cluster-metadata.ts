@@ -100,8 +100,8 @@ export class ClusterMetadata {
   }
 
   /**
-   * Returns whether an operator has requested that the replica with this member id be erased or preserved. Returns undefined if there is no
-   * such request, or if the metadata does not know the context yet.
+   * Returns what an operator has requested for this member's replica: to erase it or to preserve it. Returns undefined if there is no
+   * request, or if the metadata does not know the context yet.
    */
   dispositionOf(contextId: number, member: number | undefined): 'erase' | 'preserve' | undefined {
     const { nextId, preservedIds = [], preservedMembers = [] } = this.#state
@@ -116,9 +116,9 @@ export class ClusterMetadata {
   }
 
   /**
-   * Returns whether a context with this name, and with this directory if given, has ever existed. Callers check this before trusting the
-   * context id in a directory label or quarantine entry. After a journal loss, a node's metadata may be older than its event files, so the
-   * same id may have been assigned twice.
+   * Returns whether a context with this name has ever existed. If `directory` is given, it must match too. Callers check this before
+   * trusting the context id in a directory label or quarantine entry. After a journal loss, a node's metadata may be older than its event
+   * files, so the same id may have been assigned twice.
    */
   hasEverHad(name: string, directory?: string): boolean {
     const generations = Object.hasOwn(this.#state.generations, name) ? this.#state.generations[name]! : 0
@@ -151,9 +151,7 @@ export class ClusterMetadata {
     return member < this.#state.nextMember
   }
 
-  /**
-   * Returns whether the node was registered under this id and has since been removed, even if it never became a Raft member of `_admin`.
-   */
+  /** Returns whether the node was registered with this id and later removed. The node need not have become a Raft member of `_admin`. */
   wasNodeRemoved(name: string, id: number): boolean {
     // `hasAssignedId` is always true for the bootstrap member's id, even on a node that has no metadata yet.
     if (this.nodes.length === 0) return false
@@ -286,7 +284,7 @@ function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
   }
 }
 
-/** Creates a lookup by one field for immutable lists. The first lookup in a list builds an index, so later ones take constant time. */
+/** Creates a function that finds an item in an immutable list by the field `key`. Each list is indexed on first use, for O(1) lookups. */
 function lookupBy<Key extends string>(key: Key) {
   const indexes = new WeakMap<object, ReadonlyMap<unknown, unknown>>()
   return <T extends Record<Key, unknown>>(records: readonly T[], value: T[Key]) => {

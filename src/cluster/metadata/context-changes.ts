@@ -7,7 +7,7 @@ import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names
 import { withInitialStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, ContextSettings, MetadataState } from './records.js'
 
-/** Limits on automatically balanced processors. They are needed because clients add the entries, and every node holds them in memory. */
+/** Limits on auto-balanced processors. Any client can add one, and every node holds all of them in memory. */
 const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
 
@@ -59,7 +59,7 @@ export function balanceProcessor(
   const others = (record.balanced ?? []).filter(
     one => one.name !== name || one.tokenStoreIdentifier !== tokenStoreIdentifier
   )
-  // Evict the oldest entry at the limit. Stale entries accumulate, because an in-memory token store gets a new id on every start.
+  // At the limit, evict the oldest entry. Stale entries accumulate, because an in-memory token store gets a new id on every start.
   const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
   return withUpdate(state, record, { balanced })
 }
@@ -101,7 +101,7 @@ function withUpdate(
   return { ...state, contexts: replaceItem(state.contexts, record, { ...record, ...fields }) }
 }
 
-/** Creates the context's replication group if needed. If the group exists, `roles` is ignored, because scripts always send that field. */
+/** Creates the context's replication group if needed. Otherwise `roles` is ignored rather than rejected, as scripts always send it. */
 function withGroupFor(
   state: MetadataState,
   { replicationGroup: name, roles = [], atMs = 0 }: ChangeOfKind<'createContext'>

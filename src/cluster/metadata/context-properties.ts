@@ -27,7 +27,7 @@ export interface RetentionPolicy {
   readonly retentionMs: number
   /** Whether expired events are deleted on all members. If false, primaries offload them to the secondaries. */
   readonly deletes: boolean
-  /** Explains why the requested deletion is disabled, and how to fix the properties. */
+  /** Set if deletion was requested but is disabled. Explains why, and how to fix the properties. */
   readonly configError?: string
   /** Whether reads and append conditions treat deleted events as if they had never existed. */
   readonly ignoresDeleted: boolean
@@ -61,7 +61,7 @@ export function ignoredProperties(properties: Properties): string[] {
 
 /**
  * Derives a context's retention policy from its properties. `defaultMs` applies only to offloading, never to deletion. Deletion is disabled
- * if the retention time is invalid or has no unit. An earlier release or two concurrent changes can store a value like that.
+ * if the retention time is invalid or has no unit. Such a value can result from an earlier release, or from two concurrent changes.
  */
 export function retentionPolicy(
   properties: Properties,
@@ -99,8 +99,8 @@ function deletionConfigError(properties: Properties): string | undefined {
 }
 
 /**
- * Parses a retention time. For a list with one duration per storage tier, returns the sum. `6M` is rejected, because it looks like months
- * but means minutes.
+ * Parses a retention time. If the value lists one duration per storage tier, returns their sum. `6M` is rejected, because it reads as six
+ * months but would mean six minutes.
  */
 function parseRetentionMs(text: string): number | undefined {
   const times = parseList(text).map(item => (/^\+?\d+M$/.test(item) ? -1 : (parseDuration(item, 'ms') ?? -1)))

@@ -12,8 +12,10 @@ export interface FirstElectionState {
 
 /**
  * Finds a context that could no longer elect its first leader after the change from `before` to `after`. Also returns the initial members
- * that the election needs. A removed initial member keeps voting with an existing replica until the group drops it, but never creates a new
- * replica. It might have voted with an earlier replica under the same id, and Raft allows one vote per term (§5.2).
+ * that the election needs.
+ *
+ * An initial member that is being removed keeps voting if it already has a replica, but it never creates one. It may have voted before with
+ * another replica under the same id, and Raft allows only one vote per term (§5.2).
  */
 export function findContextWithoutFirstQuorum(
   before: ClusterMetadata,

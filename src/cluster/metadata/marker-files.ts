@@ -10,7 +10,7 @@ type Marker =
   | 'founding'
   /** This node bootstrapped the cluster automatically. */
   | 'founded'
-  /** The bootstrap is provisional. Instead of a cluster id, this marker carries a fingerprint of the metadata right after the bootstrap. */
+  /** The bootstrap is provisional. In place of a cluster id, the file name has a fingerprint of the freshly bootstrapped metadata. */
   | 'provisional'
   /** Split brain: this node bootstrapped the cluster although it is a member of another cluster. */
   | 'split'

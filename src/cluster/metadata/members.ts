@@ -75,7 +75,7 @@ export function createMembers(roles: readonly NodeAndRole[], firstId: number): M
   }))
 }
 
-/** Adds a node to a group, or changes its role. The member gets `id` only if it is new, or changes to or from MESSAGING_ONLY. */
+/** Adds a node to a group, or changes its role. `id` is used only for a new member, or for a role change to or from MESSAGING_ONLY. */
 export function withMember(
   group: GroupRecord,
   { node, role, id, atMs }: { node: string; role: GroupRole; id: number; atMs: number }
@@ -94,7 +94,7 @@ export function withoutMember(group: GroupRecord, node: string, atMs: number): G
   return members.length === group.members.length ? group : withNewRevision(group, members, atMs)
 }
 
-/** Throws AXONIQ-2310 if `without` is the group's only primary. A group without a primary could never commit again. */
+/** Throws AXONIQ-2310 if the node named `without` is the group's only primary. A group with no primary could never commit again. */
 export function checkNotLastPrimary(group: GroupRecord, without: string): void {
   const primaries = group.members.filter(({ role }) => role === 'PRIMARY')
   if (primaries.length !== 1 || primaries[0]!.node !== without) return

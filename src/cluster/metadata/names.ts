@@ -36,8 +36,8 @@ export function nextGeneration(generations: Readonly<Record<string, number>>, na
 }
 
 /**
- * Returns the name of a context's directory in the event storage. The name is the same on all nodes, except where unrelated files already
- * use it. On that node, the event store picks a different name.
+ * Returns the name of a context's directory in the event storage. All nodes normally use this name. If unrelated files already occupy it on
+ * a node, that node's event store picks a different one.
  */
 export function directoryName(name: string, generation: number): string {
   const base = DEVICE.test(name) ? `context.${name}` : name

@@ -39,7 +39,7 @@ export function adoptNode(state: MetadataState, { cluster, node }: ChangeOfKind<
   return state.nodes.length > 0 ? state : adopt(state, cluster, node)
 }
 
-/** Creates the record of the only node, and makes it the sole member of every group under `BOOTSTRAP_MEMBER_ID`. */
+/** Creates the record of the cluster's only node. The node becomes the sole member of every group, with the id `BOOTSTRAP_MEMBER_ID`. */
 function adopt(state: MetadataState, cluster: string, node: NodeDescription): MetadataState {
   const members = [{ id: BOOTSTRAP_MEMBER_ID, node: node.name, role: 'PRIMARY' as const, priority: 0 }]
   const admin: GroupRecord = { name: ADMIN_CONTEXT, members, revision: 0, changedAtMs: 0, isImplicit: true }
@@ -52,8 +52,8 @@ function adopt(state: MetadataState, cluster: string, node: NodeDescription): Me
 }
 
 /**
- * Adds a node to the cluster and to all requested groups in a single, idempotent change. A known node with a different disk keeps its roles
- * but gets new member ids, because it has lost the votes and entries that it acknowledged under its old ids.
+ * Adds a node to the cluster and to all requested groups in a single, idempotent change. If a known node returns with a different disk, it
+ * keeps its roles but gets new member ids. It has lost the votes that it cast, and the entries that it acknowledged, under the old ids.
  */
 export function registerNode(state: MetadataState, change: ChangeOfKind<'registerNode'>): MetadataState {
   const { node, contexts, atMs } = change
@@ -76,9 +76,7 @@ export function registerNode(state: MetadataState, change: ChangeOfKind<'registe
   return { ...state, nextMember: id + 1, groups, nodes: sortedByName([...nodes, { ...node, member: id }]) }
 }
 
-/**
- * Updates a node's record. Only the sole node of a cluster may change its name or internal address this way; otherwise throws AXONIQ-2500.
- */
+/** Updates a node's record. Throws AXONIQ-2500 if the name or internal address changes, unless this is the cluster's only node. */
 export function updateNodeRecord(
   state: MetadataState,
   { name, node }: ChangeOfKind<'describeNode'>
@@ -93,8 +91,8 @@ export function updateNodeRecord(
 }
 
 /**
- * Changes a node's name and internal address. Another node may still be recorded at the new address, because two nodes that swap addresses
- * record their moves one at a time.
+ * Changes a node's name and internal address. The metadata may still list another node at the new address. This is allowed, because two
+ * nodes that swap addresses record their moves one at a time.
  */
 export function moveNode(
   state: MetadataState,
@@ -150,7 +148,7 @@ export function unregisterNode(
 }
 
 /**
- * Applies quorum-loss recovery of the whole cluster: removes all other nodes, and the contexts of which the survivor has no replica. The
+ * Applies quorum-loss recovery of the whole cluster. Removes all other nodes, and every context that has no replica on the survivor. The
  * cluster id changes, so a removed node that comes back belongs to a different cluster.
  */
 export function recoverFromQuorumLoss(
@@ -266,7 +264,7 @@ function groupNamesFor(state: MetadataState, contexts: 'all' | readonly string[]
   )
 }
 
-/** Validates a node description received as JSON. All nodes will connect to its address, so an invalid one must never be stored. */
+/** Validates a node description received as JSON. An invalid address must never be stored, because all nodes would try to connect to it. */
 function checkDescription({ name, host, internalHost, internalPort }: NodeDescription): void {
   const areNames = [name, host, internalHost].every(text => typeof text === 'string' && text !== '')
   if (areNames && Number.isInteger(internalPort) && internalPort >= 0 && internalPort <= PORT_MAX) return

@@ -9,8 +9,9 @@ export function pendingMembership(id: number): Membership {
 }
 
 /**
- * Returns the membership with which a member starts its log. All initial members get the same membership, whenever they start. Later
- * members wait for the leader to add them. Returns undefined if the context was created on a single node without a node record.
+ * Returns the membership that a member's log starts with. All initial members get the same membership, no matter when they start. Members
+ * that join later wait for the leader to add them. Returns undefined if the context was created on a standalone node that had no node
+ * record.
  */
 export function initialMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
   if (founders === undefined) return id === BOOTSTRAP_MEMBER_ID ? undefined : pendingMembership(id)
@@ -54,7 +55,7 @@ export function includesSelf({ membership }: GroupPosition): boolean {
   return membership?.members.some(({ id }) => id === membership.self) ?? false
 }
 
-/** Returns this node's member id at a checkpoint. If a group cannot run because its log is corrupt, the id is available nowhere else. */
+/** Returns this node's member id at a checkpoint. This is the only source of the id if a corrupt log prevents the group from running. */
 export function memberIdAt(position: GroupPosition | undefined): number | undefined {
   return position?.membership?.self
 }

@@ -4,8 +4,8 @@ import { findGroup, replaceItem, withNewRevision } from './members.js'
 import { type ContextRecord, type MetadataState, type PreservedContext, storesEvents } from './records.js'
 
 /**
- * Records which replicas to preserve when these contexts are deleted. Erasure needs no record: ids are never reused, so a context's absence
- * serves as its tombstone. The records are permanent, because an offline node may return at any time.
+ * Records which replicas to preserve when these contexts are deleted. The records are permanent, because an offline node may return at any
+ * time. Replicas to be erased need no record: context ids are never reused, so a missing context implies that it was deleted.
  */
 export function withTombstones(
   state: MetadataState,
@@ -38,8 +38,8 @@ function withPreserved(state: MetadataState, contexts: readonly ContextRecord[])
 }
 
 /**
- * Removes the preserved context with this name, so that the name can be reused. `follows` is the id of the preserved context that the
- * proposer saw. Throws AXONIQ-2107 if that id is out of date.
+ * Removes the record of the preserved context with this name, so that the name can be reused. `follows` is the context id that the proposer
+ * saw in that record. Throws AXONIQ-2107 if the id is out of date.
  */
 export function withoutPreserved(state: MetadataState, name: string, follows?: number): MetadataState {
   const existing = state.preserved?.find(context => context.name === name)
@@ -51,7 +51,7 @@ export function withoutPreserved(state: MetadataState, name: string, follows?: n
   return existing ? { ...state, preserved: state.preserved!.filter(other => other !== existing) } : state
 }
 
-/** Makes a node that holds the preserved store the only initial member of a new context. The other nodes then join as new members. */
+/** Chooses a node that holds the preserved store as the only initial member of a new context. The other nodes join afterwards. */
 export function withInitialStore(
   state: MetadataState,
   name: string,

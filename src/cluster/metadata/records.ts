@@ -3,7 +3,7 @@ import type { GroupRole, Member } from '../../consensus/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import type { NodeInfo } from './node-info.js'
 
-/** The member id of the node that bootstrapped the cluster. It applies in `_admin`, and in every group that predates node records. */
+/** The member id of the node that bootstrapped the cluster. Used in `_admin`, and in groups created before node records were introduced. */
 export const BOOTSTRAP_MEMBER_ID = 1
 
 /** A node name, and the node's role in a replication group. */
@@ -12,7 +12,7 @@ export interface NodeAndRole {
   readonly role: string
 }
 
-/** The addresses, tags and disk identity that a node reports when it joins, and whenever they change. */
+/** A node's addresses, tags and disk identity. The node reports them when it joins and whenever they change. */
 export interface NodeDescription {
   readonly name: string
   /** The host name that clients connect to. */
@@ -34,7 +34,7 @@ export interface NodeRecord extends NodeDescription {
   /** The node's member id in `_admin`. */
   readonly member: number
   /**
-   * Set while the node is being removed. Maps each context id to the first membership revision without the node. The node's record is
+   * Set while the node is being removed. Maps each context id to the first membership revision that excludes the node. The node's record is
    * deleted once all these revisions have taken effect. Until then the node must remain reachable, because a membership change needs a
    * quorum of the old members.
    */
@@ -71,7 +71,7 @@ export interface ContextRecord {
   readonly founders?: readonly Member[]
   /** Set if the context was initialised from a preserved store. Holds the id of the deleted context that the store belonged to. */
   readonly firstStore?: number
-  /** The latest membership revision of the replication group that is known to have taken effect in this context. */
+  /** The latest membership revision that is known to have taken effect in this context. Revisions are counted per replication group. */
   readonly settled: number
   /** Set if the context has been recovered from quorum loss. */
   readonly continued?: ContextRecovery
@@ -86,7 +86,7 @@ export type ContextSettings = Pick<ContextRecord, 'name' | 'replicationGroup' | 
 export interface PreservedContext {
   readonly name: string
   readonly contextId: number
-  /** Whether it was a DCB context. A store may record this wrongly, if its node missed a conversion or had only the directory label. */
+  /** Whether it was a DCB context. The store's own flag may be wrong if its node missed a conversion or had only the directory label. */
   readonly dcb: boolean
   /** The nodes that were its primaries. Empty if a membership change was in progress, because the primaries are then unknown. */
   readonly primaries: readonly string[]
@@ -107,7 +107,7 @@ export interface RecoveryDecision {
   /** The time of the decision, in milliseconds since the epoch. */
   readonly atMs: number
   readonly by: string
-  /** The recovered contexts. Each is complete up to and including `lastToken`. */
+  /** The recovered contexts. Each has all its events up to and including `lastToken`. */
   readonly contexts: readonly { readonly name: string; readonly lastToken: number }[]
 }
 
@@ -119,7 +119,7 @@ export interface RecoveryRecord extends RecoveryDecision {
   readonly lostCluster?: string
 }
 
-/** A role from the cluster template that is assigned when its node joins. */
+/** A role that the cluster template gives to a node. The role is assigned when the node joins. */
 export interface PlannedRole {
   readonly group: string
   readonly node: string
@@ -150,11 +150,11 @@ export interface MetadataState {
   readonly preserved?: readonly PreservedContext[]
   /** The ids of all contexts that were ever preserved. Never pruned, because a node may learn of a deletion arbitrarily late. */
   readonly preservedIds?: readonly number[]
-  /** Members that were removed with `preserve` from a context that was later deleted. The deletion does not erase their replicas. */
+  /** For each deleted context, the members that had already been removed with `preserve`. Their replicas are not erased. */
   readonly preservedMembers?: readonly { readonly contextId: number; readonly members: readonly number[] }[]
   /** The most recent quorum-loss recoveries, oldest first. */
   readonly recoveries?: readonly RecoveryRecord[]
-  /** Counts the contexts that have ever had each name, so that a recreated context gets a new directory. */
+  /** Counts how many contexts have ever had each name, so that a recreated context gets a new directory. */
   readonly generations: Readonly<Record<string, number>>
 }
 

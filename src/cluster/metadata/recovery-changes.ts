@@ -4,7 +4,7 @@ import { DELETES_LAST_COPY } from './context-properties.js'
 import { checkNode, findGroup, replaceItem, sortedByName, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
 
-/** The history limit. Cluster and context recoveries are counted separately, so that context recoveries never evict a lost cluster's id. */
+/** The history limit. It applies separately to cluster and context recoveries, so that the latter never evict a lost cluster's id. */
 const RECOVERIES_MAX = 20
 
 /**
@@ -19,7 +19,7 @@ export function recoverContexts(
   const group = findGroup(state, name)
   const names = new Set(recovery.contexts.map(context => context.name))
   const all = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
-  // If two nodes attempt recovery at the same time, the second node finds that its replica has been superseded.
+  // If two nodes attempt a recovery concurrently, the first one wins and supersedes the other's replica.
   const chosen = all.filter(context => names.has(context.name) && !isSuperseded(context.continued, member))
   if (chosen.length === 0 || chosen.length < names.size)
     throw new ServerError(
@@ -44,16 +44,14 @@ export function recoverContexts(
   }
 }
 
-/**
- * Returns whether quorum-loss recovery has superseded the replica with this member id. Its events may have diverged from the survivor's.
- */
+/** Returns whether a quorum-loss recovery excluded this member's replica. If so, its events may have diverged from the survivor's. */
 export function isSuperseded(continued: ContextRecovery | undefined, id: number | undefined): boolean {
   return continued !== undefined && id !== undefined && id !== continued.member && id < continued.firstNewId
 }
 
 /**
- * Returns a context's record after recovery to a single replica, which may have any member id. Deletion by age is turned off. The SECONDARY
- * is gone or the replica may be old, so deletion could otherwise immediately remove the events that were just recovered.
+ * Returns a context's record after recovery to a single replica, which may have any member id. Turns off deletion by age, which could
+ * otherwise remove the recovered events at once: the SECONDARY is gone, or the replica may be old.
  */
 export function toRecoveredContext({ continued: _, ...context }: ContextRecord): ContextRecord {
   const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData

@@ -1,8 +1,8 @@
 import type { MetadataChange } from './change.js'
 
 /**
- * Mirrors the shape of `T`, with the feature version that introduced each field. Objects must list every field and unions every kind, so a
- * new field or kind does not compile until it has a version. An array is described by its element type.
+ * Mirrors the shape of `T`, with the feature version that introduced each field. Every field of an object and every kind in a union must be
+ * listed, so a new one does not compile until it has a version. An array is described by its element type.
  */
 type Since<T> = [T] extends [readonly (infer Item)[]]
   ? Since<Item>
@@ -32,7 +32,7 @@ const NODE = {
   disk: 1
 }
 const ROLE = { node: 1, role: 1 }
-/** A node at feature version 1 rejects the SECONDARY role when it applies a change, so the metadata of a mixed cluster would diverge. */
+/** Nodes at feature version 1 reject a change that uses the SECONDARY role, so the metadata in a mixed-version cluster would diverge. */
 const SECONDARY_SINCE = 2
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
@@ -41,9 +41,9 @@ const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
- * The feature version that introduced each kind and field of the `_admin` log. Release 0.2.0 supports version 1. Give a new kind or field
- * the last release's version plus one. When proposing a change, omit a new field that has its default value. That way, only the changes
- * that use the field have to wait for all nodes to upgrade.
+ * The feature version that introduced each kind and field of the `_admin` log. Release 0.2.0 supports version 1. For a new kind or field,
+ * use the last release's version plus one. When proposing a change, omit a new field if it has its default value. That way, only the
+ * changes that use the field have to wait for all nodes to upgrade.
  */
 export const CHANGE_SCHEMA: Since<MetadataChange> = {
   initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1, dcbContexts: 2 },

@@ -8,9 +8,9 @@ import { type ClusterIdentityRequest, type ClusterIdentityResponse, ClusterRpc }
 const POLLS_PER_QUERY = 3
 
 /**
- * Fences off nodes that quorum-loss recovery has removed, so that they never serve their old state. It is not enough for the survivor to
- * ignore the removed nodes, because they may form a quorum among themselves. Each node therefore queries its peers before opening its
- * contexts, and keeps polling the peers that are disconnected.
+ * Fences off the nodes that were removed by a quorum-loss recovery, so that they never serve their old state. It is not enough for the
+ * survivor to ignore them, because they may form a quorum among themselves. Each node therefore asks its peers about recoveries before it
+ * opens its contexts. It also keeps polling any peer that is disconnected.
  */
 export class Fence {
   /** Context recoveries reported by peers, by group. This node may not have applied them yet. */
@@ -30,7 +30,7 @@ export class Fence {
       if (await markers.has('superseded', cluster)) throw this.#fencedError(cluster, 'Another node')
       await this.#query(nodes)
     } catch (error) {
-      // A fenced node's data is accessible only through `myelin.cluster.continue-alone`, which needs the cluster id in a checkpoint.
+      // Checkpoint the cluster id. Only `myelin.cluster.continue-alone` can start a fenced node, and it needs the id in a checkpoint.
       await eventStore.checkpointer.run()
       throw error
     }

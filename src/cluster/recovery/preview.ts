@@ -21,7 +21,7 @@ export interface ReplicaComparison {
   /** The subset of `contexts` that still has a quorum. */
   readonly working: readonly string[]
   readonly replicas: readonly ReplicaSummary[]
-  /** Returns the contexts whose replicas on a node are closed by an I/O error or corruption. A closed replica has no `ReplicaSummary`. */
+  /** Returns the contexts whose replicas on `node` are closed because of an I/O error or corruption. These have no `ReplicaSummary`. */
   readonly stoppedOn: (node: string) => readonly string[]
   /** The contexts in which this node has corrupt events. */
   readonly corrupt: readonly string[]

@@ -18,7 +18,7 @@ export interface QuorumRecoveryOptions extends ComponentOptions {
 }
 
 /**
- * What to recover. `context` selects one context, and `replicationGroup` selects the group's contexts that have lost their quorum. If
+ * What to recover. `context` selects one context. `replicationGroup` selects every context in that group that has lost its quorum. If
  * neither is set, the whole cluster is recovered.
  */
 export interface RecoveryScope {
@@ -169,7 +169,7 @@ export class QuorumRecovery {
       throw rejection(
         `${this.options.node} has no usable replica of ${context ?? replicationGroup}. Use -S to send the request to a node that has one`
       )
-    // A node has a single member id per replication group, so recover only the contexts that share the same id.
+    // A node has a single member id per replication group, so recover only the contexts in which this node has the same id.
     return usable.filter(record => this.#ownIdIn(record) === this.#ownIdIn(usable[0]!))
   }
 
@@ -202,7 +202,8 @@ export class QuorumRecovery {
   }
 
   /**
-   * Returns this node's member id in a context. A replica whose journal was lost is not running, and is recovered under the node's new id.
+   * Returns this node's member id in a context. For a replica whose journal was lost, returns the node's new id: the replica is not
+   * running, and will be recovered under that id.
    */
   #ownIdIn(record: ContextRecord): number | undefined {
     const { node, admin, consensus } = this.options

@@ -19,7 +19,7 @@ export async function recoverReplica(
 ): Promise<boolean> {
   const { eventStore, consensus, orphans, log } = options
   const { name, group, continued } = record
-  // A member without a log gets no removal notification from the leader, so discard its observed state here.
+  // The leader does not notify a member without a log that it was removed, so discard the state that this member has observed.
   if (isSuperseded(continued, consensus.observed.get(group)?.self)) consensus.observed.forget(group)
   if (continued === undefined) return false
   const status = consensus.status(group)

@@ -15,7 +15,7 @@ export function localReplicaSummaries(records: readonly ContextRecord[], sources
   )
 }
 
-/** Returns whether the first replica's log is more up to date (Raft §5.4.1), and thus has all the second replica's committed entries. */
+/** Returns whether the first replica's log is more up to date (Raft §5.4.1). If so, it has all committed entries of the second. */
 export function isLogMoreUpToDate(
   { lastEntry: one }: ReplicaSummary,
   { lastEntry: other }: ReplicaSummary

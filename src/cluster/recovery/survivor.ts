@@ -13,14 +13,14 @@ import {
   storesEvents
 } from '../metadata/records.js'
 
-/** A recovery decision in which `contexts` is optional, because the contexts' last tokens are not known yet at startup. */
+/** A `RecoveryDecision` whose `contexts` may be absent. At startup, the last token of each context is not known yet. */
 export type SurvivorDecision = Omit<RecoveryDecision, 'contexts'> & Partial<RecoveryDecision>
 
 const START = { index: 0, term: 0 }
 
 /**
- * Makes this node the only member of all its groups after a permanent quorum loss. Returns false without changes unless `lostCluster` is
- * this node's cluster id. On success the caller runs `assignNewClusterId`, so that the `continue-alone` property applies only once.
+ * Makes this node the only member of all its groups after a permanent quorum loss. If `lostCluster` is not this node's cluster id, changes
+ * nothing and returns false. On success the caller must run `assignNewClusterId`, so that the `continue-alone` property applies only once.
  */
 export async function forceSingleNodeCluster(
   lostCluster: string,
@@ -95,13 +95,13 @@ export async function assignNewClusterId(
     )
 }
 
-/** Lists the Raft logs of a running node, in the same format as `EventStore.openLog` returns at startup. */
+/** Describes the open Raft logs of a running node. The result has the same format as that of `EventStore.openLog` at startup. */
 export function listLogs(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: NodeServices
 ): OpenedGroup[] {
   const { corruptContexts, checkpointer, integrity } = eventStore
-  // Do not mark the log as corrupt if only event files are corrupt. The replica would never be reopened, and so never repaired.
+  // Do not mark the log as corrupt if only event files are corrupt. That would prevent the replica from being reopened and repaired.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
   const corruptions = new Map(
     contexts
@@ -127,7 +127,7 @@ function checkpointedTokens(
   })
 }
 
-/** Returns the replicas that this node still has although their removal was pending. They are retained, as they may be the last copies. */
+/** Returns the local replicas that were due to be removed but still exist. They are retained, because they may be the last copies. */
 function undesiredReplicas(
   { metadata }: AdminGroup,
   checkpointer: EventStore['checkpointer']
@@ -141,7 +141,8 @@ function undesiredReplicas(
 }
 
 /**
- * Rewrites a checkpoint with this node as the only member. Startup then recovers later events from the event files, as on a single node.
+ * Rewrites a checkpoint with this node as the only member. Startup then recovers the events after the checkpoint from the event files, as
+ * it does on a standalone node.
  */
 function surviveWithoutLog(group: number, { eventStore, describe }: NodeServices): Promise<void> {
   const { position, payload } = eventStore.checkpointer.newest(group)!

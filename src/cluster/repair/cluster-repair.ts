@@ -27,7 +27,7 @@ export interface ClusterRepairOptions extends ComponentOptions {
   readonly changed: () => void
 }
 
-/** Keeps node reports small when a disk has thousands of bad sectors. Excess ranges are merged into one that includes intact events. */
+/** Keeps node reports small when a disk has thousands of bad sectors. Excess ranges are merged into one, which also spans intact events. */
 const REPORTED_RANGES_MAX = 64
 
 /** How many preserved stores and quarantine entries to try on each peer. */
@@ -84,7 +84,7 @@ export class ClusterRepair {
     }
   }
 
-  /** Returns this node's corruption report, from which peers count the intact replicas. Returns undefined if there is nothing to report. */
+  /** Returns this node's corruption report, or undefined if there is nothing to report. Peers use it to count the intact replicas. */
   report(): IntegrityReport | undefined {
     const { isOverdue, problem } = this.integrity.scrubber.progress
     // Corruption in deleted events does not put any data at risk.
@@ -115,8 +115,8 @@ export class ClusterRepair {
   }
 
   /**
-   * Repairs this node's replica immediately, and returns the repaired tokens. Optionally also reads from a local directory: a backup, or
-   * any directory with the context's event files.
+   * Repairs this node's replica immediately, and returns the repaired tokens. `path` adds a local directory as a repair source. It can be a
+   * backup, or any other directory that holds the context's event files.
    */
   async repair(context: string, path?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
@@ -129,20 +129,20 @@ export class ClusterRepair {
   }
 
   /**
-   * Like `repair`, but replaces events that no source has intact with placeholders, first locally and then on the other members. Returns
-   * their tokens.
+   * Like `repair`, but writes placeholders for the events that are not intact in any source. Does so first on this node and then on the
+   * other members. Returns the tokens of the lost events.
    */
   async acceptLoss(context: string, path?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
     const lost = await this.integrity.acceptLoss(record, await this.#locateSource(path, record))
     if (lost.length === 0) return []
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
-    // Have members that offloaded these events update their stubs. A member that misses this call updates them on its next failed read.
+    // Members that have offloaded these events must update their stubs. A member that misses this call does so after its next failed read.
     await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
     return joinRanges(lost)
   }
 
-  /** Locates a context's files in a backup by directory name. The context name is ambiguous, because an earlier context may have had it. */
+  /** Finds a context's files in a backup. Searches by directory name, because an earlier context may have had the same context name. */
   async #locateSource(
     path: string | undefined,
     { name, directory }: ContextRecord
@@ -206,7 +206,7 @@ export class ClusterRepair {
   /** Returns the other members, including departing members. If the local replica is closed, the list comes from metadata and reports. */
   #members(context: ContextKey): PeerRecordSource[] {
     const { metadata, consensus, runningOn, node: self } = this.options
-    // A single node may have been renamed, in which case its own member would look like a peer.
+    // The only node of a cluster may have been renamed. It would then mistake the member with its old name for a peer.
     if (metadata().nodes.length <= 1) return []
     const record = metadata().find(context.name)
     const members = [
@@ -214,7 +214,8 @@ export class ClusterRepair {
       ...(consensus.membershipOf(context.group)?.members ?? [])
     ]
     const others = members.filter(({ role }) => storesEvents(role))
-    // Add every node that reports a replica. A departing member may hold the last intact copy, and a closed replica cannot list it.
+    // Add every node that reports a replica. A departing member may hold the last intact copy, but it is listed only in the Raft
+    // membership, which is unavailable while the local replica is closed.
     const running = runningOn(context.group)
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
     return [...nodes].map(node => new PeerRecordSource(this.options.rpc, node, context))

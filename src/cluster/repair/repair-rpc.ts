@@ -13,7 +13,7 @@ import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextKey } from '../tiering/replica-view.js'
 
 interface SourceName extends ContextKey {
-  /** An index into the node's spare directories. If absent, the source is the node's replica. */
+  /** An index into the node's spare directories (preserved stores and quarantine entries). If absent, the source is the node's replica. */
   readonly spare?: number | undefined
 }
 
@@ -33,7 +33,7 @@ interface StubsRequest extends SourceName {
   readonly range: TokenRange
 }
 
-/** The timeout allows for the remote node scanning a whole segment to find a record. */
+/** The timeout is long, because the remote node may have to scan a whole segment to find a record. */
 const DATA = { lane: 'data', timeoutMs: 30_000 } as const
 const BYTES = { ...DATA, response: RAW_BYTES }
 
@@ -53,8 +53,8 @@ const RepairRpc = {
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Reads records from a peer's replica or spare directory, for one attempt to repair a segment. After the first failure, all reads return
- * nothing.
+ * Reads records from a peer's replica or spare directory. An instance serves a single attempt to repair a segment. Once a read has failed,
+ * all later reads return nothing.
  */
 export class PeerRecordSource implements RecordSource {
   /** Why this source is unavailable, if it is. */
@@ -92,7 +92,7 @@ export class PeerRecordSource implements RecordSource {
     return (await this.#read(RepairRpc.stubs, { ...this.#source, range })) ?? []
   }
 
-  /** Returns the member's corrupt events that are intact in its operator-supplied repair directories. Sets `failure` if the call fails. */
+  /** Returns which of the member's corrupt events can be recovered from directories supplied by an operator. Sets `failure` on error. */
   supply(): Promise<RecoverableEvents | undefined> {
     return this.#read(RepairRpc.supply, this.#source)
   }

@@ -6,14 +6,14 @@ export interface FirstElectionOptions extends ComponentOptions {
   readonly isStopped: () => boolean
 }
 
-/** Retries quickly, because the other initial members drop vote requests until they have opened the context, which happens soon. */
+/** The other initial members drop vote requests until they have opened the context. That does not take long, so retry quickly. */
 const RETRY_MS = 50
 /** After this many attempts, the regular election timeout takes over. */
 const ATTEMPTS_MAX = 20
 
 /**
- * Starts the first election of a new context immediately, instead of waiting for an election timeout. The candidate rotates among the
- * initial members by group number. A late starter cannot disrupt an existing leader, because elections use pre-vote.
+ * Starts the first election of a new context immediately, instead of waiting for an election timeout. The group number determines which
+ * initial member is the candidate. A candidate that starts late cannot disrupt an existing leader, because elections use pre-vote.
  */
 export function startFirstElection(record: ContextRecord, self: Member, options: FirstElectionOptions): void {
   const { group, founders = [] } = record

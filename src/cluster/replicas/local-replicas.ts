@@ -38,17 +38,17 @@ interface Failure extends ContextFailure {
   isDue: boolean
 }
 
-/** Contexts that open concurrently share fsyncs of the journal and the state store. */
+/** How many contexts are reconciled at once. Opening contexts concurrently lets them share fsyncs of the journal and the state store. */
 const CONCURRENCY = 32
 /**
- * Guards against an endless loop. Even replacing a replica takes only a few steps, so exceeding this limit means that a step had no effect.
+ * Guards against an endless loop. Even replacing a replica takes only a few steps, so hitting this limit means that a step had no effect.
  */
 const STEPS_MAX = 8
 /** The prefix of a placeholder name. It is used when neither the metadata nor a directory label has the context's name. */
 const UNNAMED = 'with id '
 const INQUIRY_INTERVAL_MS = 500
 const RETRY_MS = 5000
-/** `reconcile` does not wait for a context whose current step has been running this long, for example to preserve a large store. */
+/** `reconcile` stops waiting for a context once its current step has run this long. Preserving a large store is one such slow step. */
 const SLOW_MS = 2000
 
 /**
@@ -65,7 +65,7 @@ export class LocalReplicas {
   readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
   readonly #busySinceMs = new Map<string, number>()
   #markDiscovered = () => {}
-  /** Resolves when `discover` has finished. `removeAll` waits for this, because `_admin` starts earlier and may remove this node. */
+  /** Resolves when `discover` has finished. `removeAll` waits for it, because `_admin` starts first and may remove this node early. */
   readonly #discovered = new Promise<void>(resolve => {
     this.#markDiscovered = resolve
   })
@@ -88,7 +88,7 @@ export class LocalReplicas {
     }
   }
 
-  /** The replicas stopped by an I/O error, and the changes that this node has failed to apply. */
+  /** The replicas that an I/O error has stopped, and the changes that this node has failed to apply. */
   get failures(): ContextFailure[] {
     const failed = this.options.eventStore.unavailable.list('failed')
     const changes = [...this.#failures.values()].filter(
@@ -244,7 +244,7 @@ export class LocalReplicas {
     return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? UNNAMED + id
   }
 
-  /** Returns this node's member id in a group, taken from the running group or else its checkpoint. Undefined if neither has an id. */
+  /** Returns this node's member id in a group. Tries the running group first and then the checkpoint. Undefined if neither has an id. */
   #ownIdIn(group: number): number | undefined {
     const { consensus, eventStore } = this.options
     return consensus.membershipOf(group)?.self ?? memberIdAt(eventStore.checkpointer.newest(group)?.position)
@@ -302,8 +302,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Records the new member id of an orphaned replica. The id is persisted before the replica opens. If opening then fails, the replica
-   * would otherwise still be tracked under its old id, and would be removed.
+   * Updates the tracked member id of an orphaned replica that has failed to open. Its new id may already have been persisted. If the
+   * replica were still tracked under its old id, it would be removed.
    */
   #noteNewId(id: number): void {
     const replica = this.#replicas.get(id)
@@ -372,7 +372,7 @@ export class LocalReplicas {
     const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
     const member = desiredMember(record, sources)
     if (how === 'open') {
-      // Until the first checkpoint, member names come from the log. Override them, because a single node may have been renamed since.
+      // Until the first checkpoint, node names come from the log. Override them, because a standalone node may have been renamed since.
       const membership = member && sources.metadata.nodes.length === 1 && initialMembership(record, member)
       await eventStore.openContext(
         { ...record, ...(membership && { membership }) },
@@ -387,7 +387,7 @@ export class LocalReplicas {
     return undefined
   }
 
-  /** Closes a failed replica. If the replica should be reopened, rejects afterwards in order to defer the reopening to the next retry. */
+  /** Closes a failed replica. If the next step is to reopen it, rejects after closing, so that the reopening waits for the next retry. */
   async #closeFailed(id: number): Promise<undefined> {
     const { eventStore, consensus } = this.options
     const context = this.#contextOf(id)!
@@ -437,8 +437,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Polls until the group has removed this member. A member that was disconnected during its removal is never notified. Meanwhile the
-   * leader may be waiting for this node to start a replica under its new member id.
+   * Polls until the group confirms that it has removed this member. Polling is needed because a member that was disconnected during its
+   * removal is never notified. Meanwhile the leader may be waiting for this node to start a replica under its new member id.
    */
   async #inquire(id: number, replica: TrackedReplica): Promise<void> {
     if (replica.isInquiring) return

@@ -58,7 +58,7 @@ export function observeReplica(
   const { metadata, node, ownName, orphans, eventStore, isFenced } = sources
   const record = metadata.findById(contextId)
   const context = record ?? replica?.context
-  // Only the bootstrap node can have a replica without a checkpoint, and therefore without a stored id.
+  // A replica without a checkpoint has no stored id. Only the bootstrap node can have such a replica.
   const idOnDisk = replica?.member ?? BOOTSTRAP_MEMBER_ID
   const disposition = metadata.dispositionOf(contextId, idOnDisk)
   // Quorum-loss recovery removes a context from the metadata if the survivor cannot recover it. That removal must not be mistaken for an

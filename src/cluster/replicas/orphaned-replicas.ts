@@ -5,8 +5,8 @@ import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
 /**
- * Manages replicas whose journal this node has lost. An orphaned replica's state and events reflect only committed entries, so a new member
- * can start from them. The replica never runs under its old member id, because that member's votes are lost.
+ * Manages orphaned replicas: those whose journal has been lost. Their state and events reflect only committed entries, so a new member can
+ * start from them. An orphaned replica never runs under its old member id, because that member's votes are lost.
  */
 export class OrphanedReplicas {
   constructor(private readonly options: LeaderHistoryOptions) {}
@@ -39,8 +39,8 @@ export class OrphanedReplicas {
   }
 
   /**
-   * Opens the replica as the group's only member, and recovers all events from its files as a single node would. The members in `dropped`
-   * are marked as removed.
+   * Opens the replica as the group's only member, and recovers all events from its files as a standalone node would. Marks the members in
+   * `dropped` as removed.
    */
   async openAlone(record: ContextRecord, member: Member, dropped: readonly number[] = []): Promise<void> {
     const { eventStore } = this.options
@@ -64,7 +64,7 @@ export class OrphanedReplicas {
     const { eventStore, consensus } = this.options
     const position = this.#positionOf(record.group)!
     if (position.index === 0) return 'removed'
-    // Primaries would offload to a new replica on a bare mount point, and mounting the volume would then hide those events (ADR 25).
+    // A SECONDARY must not open on a bare mount point. Mounting the volume later would hide the events offloaded to it (ADR 25).
     if (role === 'SECONDARY') await eventStore.files.requireMounted(record)
     if (await this.#hasForked(record)) return 'superseded'
     await consensus.recoveredLog.resumeAt(record.group, position)

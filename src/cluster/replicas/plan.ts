@@ -28,30 +28,30 @@ export interface LocalReplicaState {
   readonly state: 'open' | 'closed' | 'orphaned' | 'removing' | 'files'
   /** Whether an I/O error in the replica's directory has stopped it, and it has not been reopened since. */
   readonly hasFailed: boolean
-  /** The replica's member id, taken from the running group or else its checkpoint. Undefined if neither has an id. */
+  /** The replica's member id. It comes from the running group or, failing that, from the checkpoint. Undefined if neither has one. */
   readonly member: number | undefined
   /** Whether the metadata has assigned `member`. If not, the id comes from a change that this node has not applied yet. */
   readonly isMemberKnown: boolean
   /**
-   * Whether the replica's directory is known. If not, only a checkpoint or log was found, for example because the event volume is not
-   * mounted.
+   * Whether the replica's directory is known. False if only a checkpoint or log was found, such as when the event volume is not mounted.
    */
   readonly hasDirectory: boolean
   /**
-   * Set if quorum-loss recovery has fenced the replica. `reported` means that so far only peers have reported the fencing. `committed`
-   * means that the metadata records it, or that the context was abandoned when this node recovered the cluster.
+   * Set if quorum-loss recovery has fenced the replica.
+   * `reported`: peers have reported the fencing, but this node's metadata does not record it yet.
+   * `committed`: the metadata records the fencing, or this node abandoned the context when it recovered the cluster.
    */
   readonly fenced: 'reported' | 'committed' | undefined
   /** Whether this is the only replica in both the actual and the desired membership. Relevant only for an orphaned replica. */
   readonly isOnlyReplica: boolean
-  /** Whether a member of the group has confirmed that this member was removed. */
+  /** Whether another member has confirmed that this replica's member was removed from the group. */
   readonly isRemovedByGroup: boolean
 }
 
 /** The next step in reconciling one local replica. */
 export type ReplicaAction =
   | { readonly kind: 'keep' }
-  /** Create the replica, either as an initial member or as a new member that waits for the leader to send the events. */
+  /** Create the replica. It starts either as an initial member, or as a new member that waits for the leader to send it the events. */
   | { readonly kind: 'create' }
   | { readonly kind: 'open' }
   /** Close a failed replica. Its checkpoint and log are retained, so that it can be reopened. */
@@ -83,7 +83,8 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaState | 
   if (desired.context === 'deleted' || desired.node === 'removed') return planRemoval(desired, local)
   if (desired.context === 'unknown') return KEEP
   if (local.state === 'open' && local.hasFailed) return { kind: 'close' }
-  // If the metadata still lists a member that is being removed, it is stale. Finishing now would recreate the replica under the same id.
+  // If the metadata still lists the member that is being removed, the metadata is stale. Do not finish the removal yet, because the replica
+  // would be recreated under the same id.
   if (local.state === 'removing')
     return desired.node === 'member' && (desired.member === undefined || desired.member !== local.member)
       ? planRemoval(desired, local)
@@ -94,19 +95,22 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaState | 
   if (local.state === 'files') return canCreate ? { kind: 'create' } : planRemoval(desired, local)
   if (local.fenced !== undefined) return local.fenced === 'committed' ? planRemoval(desired, local) : KEEP
   if (!local.isMemberKnown || desired.isMemberFenced) return KEEP
-  // A replica with an unknown id may be the desired member. Keep it: a new replica under the same id would not know its past votes.
+  // A replica with an unknown id may be the desired member. Keep it, because a new replica with the same id would lack its past votes.
   if (desired.member !== undefined && (local.member ?? desired.member) === desired.member) return KEEP
   return planDeparture(desired, local)
 }
 
-/** Plans for a closed replica. A failed replica may never open again, so it is removed unopened if its group has already removed it. */
+/**
+ * Chooses the action for a closed replica, which is normally to open it. A failed replica may never open again, so if it is no longer a
+ * member of its group, it is quarantined or preserved without being opened.
+ */
 function planClosed(desired: DesiredReplica, local: LocalReplicaState): ReplicaAction {
   if (!local.hasFailed) return { kind: 'open' }
   const ifOpen = planReplica(desired, { ...local, state: 'open', hasFailed: false })
   return ifOpen.kind === 'quarantine' || ifOpen.kind === 'preserve' ? ifOpen : { kind: 'open' }
 }
 
-/** Plans for a replica whose member id is no longer desired. */
+/** Chooses the action for a replica whose member id is no longer desired. */
 function planDeparture(desired: DesiredReplica, local: LocalReplicaState): ReplicaAction {
   const hasNewId = local.state === 'orphaned' && desired.member !== undefined
   if (hasNewId && local.isOnlyReplica) return { kind: 'openAlone' }
@@ -127,7 +131,7 @@ function planRemoval(desired: DesiredReplica, local: LocalReplicaState): Replica
   if (isErased) return { kind: 'erase' }
   if (local.state === 'files')
     return desired.isPreserved ? { kind: 'forget' } : { kind: 'quarantine', reason: 'unclaimed' }
-  // A fenced replica may have diverged from the survivor, so it is never preserved: a new context would reuse it automatically.
+  // Never preserve a fenced replica. It may have diverged from the survivor, and a new context would reuse a preserved store automatically.
   if (local.fenced !== undefined) return { kind: 'quarantine', reason: 'superseded' }
   if (desired.isPreserved) return { kind: 'preserve' }
   return { kind: 'quarantine', reason: desired.node === 'removed' ? 'unregistered' : 'removed' }

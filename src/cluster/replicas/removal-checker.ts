@@ -21,7 +21,8 @@ export async function isMemberRemoved(
   const responses = await Promise.all(
     connected().map(node => rpc.call(node, ClusterRpc.removal, { group, member }).catch(() => undefined))
   )
-  // While starting or joining, release 0.2.0 wrongly reports the bootstrap member as removed. It never sends `hasConfiguration`.
+  // A node on release 0.2.0 wrongly reports the bootstrap member as removed while that node is starting or joining. Its responses can be
+  // recognised because they lack `hasConfiguration`.
   const isBootstrapMember = group === ADMIN_GROUP && member === BOOTSTRAP_MEMBER_ID
   return responses.some(response => response?.isRemoved && (!isBootstrapMember || response.hasConfiguration))
 }

@@ -10,13 +10,14 @@ export interface UnclaimedDirectoriesOptions {
   readonly changed: () => void
 }
 
-/** A context and its replica's member id, as recorded in a directory label. */
+/** The context and the member id that a directory label records. */
 export type LabelledContext = KnownContext & { readonly member?: number | undefined }
 
 const RETRY_MS = 5000
 
 /**
- * Tracks labelled directories in the event storage for which this node has no state. Their files may still have to be erased or preserved.
+ * Tracks the directories in the event storage that have a label but no checkpoint or log on this node. Their files may still have to be
+ * erased or preserved.
  */
 export class UnclaimedDirectories {
   #contexts: LabelledContext[] = []
@@ -33,7 +34,7 @@ export class UnclaimedDirectories {
     return this.#unreadable
   }
 
-  /** Rescans all directories except those listed, and returns their labels, including those of preserved stores. */
+  /** Rescans all directories that are not in `except`, and returns their labels. Preserved stores are included. */
   scan(except: ReadonlySet<string>) {
     this.#contexts = []
     return this.#read(directory => !except.has(directory))
@@ -46,8 +47,8 @@ export class UnclaimedDirectories {
   }
 
   /**
-   * Returns the unclaimed contexts that the metadata recognises. No context is returned twice. `tracked` lists the contexts for which this
-   * node has state.
+   * Returns the contexts of the unclaimed directories, if the metadata recognises them. Each context is returned only once across calls.
+   * `tracked` lists the contexts for which this node already has state.
    */
   claim(metadata: ClusterMetadata, tracked: () => readonly KnownContext[]): LabelledContext[] {
     const due = this.#contexts.filter(
@@ -56,7 +57,7 @@ export class UnclaimedDirectories {
     if (due.length === 0) return []
     this.#contexts = this.#contexts.filter(context => !due.includes(context))
     const known = [...metadata.contexts, ...tracked()]
-    // Ignore a label whose id and directory conflict with a known context. It was written before a metadata loss and cannot be trusted.
+    // Ignore a label if its id and directory conflict with a known context. Such a label predates a loss of metadata and cannot be trusted.
     return due.filter(({ contextId, directory }) =>
       known.every(other => (other.contextId === contextId) === (other.directory === directory))
     )

@@ -20,7 +20,7 @@ export interface ContextRouterOptions extends ComponentOptions {
   readonly backupsServeMessages: boolean
 }
 
-/** Decides which calls this node serves for each context, and which node the remaining calls are forwarded to. */
+/** Decides whether this node serves a call for a context and, if not, which node the call is forwarded to. */
 export class ContextRouter implements RouteResolver, ContextGate {
   readonly node: string
   #roundRobin = 0
@@ -82,7 +82,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     return role === 'PRIMARY' || role === 'MESSAGING_ONLY' || this.options.backupsServeMessages
   }
 
-  /** A departing member may have to remain leader until the others can take over, so it serves events until its removal completes. */
+  /** A departing member serves events until its removal completes, because it may have to remain leader until the others can take over. */
   #servesEvents(record: ContextRecord): boolean {
     return this.#roleOf(record) !== undefined || this.#storesHere(record)
   }

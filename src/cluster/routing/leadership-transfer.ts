@@ -7,9 +7,9 @@ import type { NodeReports } from './node-reports.js'
 const RETRY_MS = 50
 
 /**
- * Transfers the leadership of a context to `to`, or to the best candidate, and resolves with the new leader's node name. Scripts call this
- * right after creating a context. It therefore waits up to `waitForLeaderMs` for the first election, and for a connected target node to
- * respond to the leader.
+ * Transfers the leadership of a context to `to`, or to the best candidate. Resolves with the name of the new leader's node. Scripts call
+ * this right after creating a context, so it waits up to `waitForLeaderMs` for the first election. If the target node is connected, the
+ * wait also lasts until that node has responded to the leader.
  */
 export async function transferLeadership(
   { name, group }: ContextRecord,

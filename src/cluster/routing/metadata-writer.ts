@@ -17,7 +17,7 @@ export interface MetadataWriterOptions extends ComponentOptions {
 const APPLIED_MS_MAX = 5000
 const APPLIED_POLL_MS = 5
 const RETRY_MS = 50
-/** How long to wait for the nodes to agree on a feature version that they all support. */
+/** How long to wait for the nodes to agree on a common feature version. */
 const AGREED_MS_MAX = 10_000
 /** How long to wait for a removal to become safe, for example for an initial member to create its replica. */
 const REMOVAL_MS_MAX = 3000
@@ -32,8 +32,8 @@ export class MetadataWriter {
   constructor(private readonly options: MetadataWriterOptions) {}
 
   /**
-   * Submits a change. Resolves once it is committed, after waiting up to 5 s for this node to apply it. Rejects with a `ServerError` if the
-   * change is invalid, with AXONIQ-2100 if there is no leader, and with AXONIQ-10003 if the outcome is unknown.
+   * Submits a change. Once it is committed, waits up to 5 s for this node to apply it, and then resolves. Rejects with a `ServerError` if
+   * the change is invalid, with AXONIQ-2100 if there is no leader, and with AXONIQ-10003 if the outcome is unknown.
    */
   async send(change: MetadataChange): Promise<void> {
     await this.sendUntilApplied(change)
@@ -91,8 +91,8 @@ export class MetadataWriter {
   }
 
   /**
-   * Checks whether an earlier, unfinished removal from a group may still need the node's vote. Unregistering would not wait for that
-   * removal, because it tracks only the groups in which the node is still a desired member.
+   * Checks whether the node is still being removed from a group, which may need its vote to finish. Unregistering the node would not wait
+   * for that group, because it waits only for the groups in which the node is still a desired member.
    */
   #pendingRemoval(change: MetadataChange): string | undefined {
     if (change.kind !== 'unregisterNode') return undefined

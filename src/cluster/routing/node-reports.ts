@@ -36,9 +36,9 @@ export interface NodeReportsOptions extends ComponentOptions {
 const BATCH_MS = 10
 /** A report lists every group, so the batching window grows with the number of groups. */
 const BATCH_MS_PER_GROUP = 0.5
-/** The polling interval for resending lost reports, and for picking up changes that raise no event, such as `waitsFor`. */
+/** How often to resend lost reports, and to poll for changes that raise no event, such as a new `waitsFor`. */
 const REPEAT_MS = 1000
-/** The replication lag at which a member is reported as lagging, because it could not promptly take over from a failed leader. */
+/** A member this far behind is reported as lagging, because it could not take over promptly if the leader failed. */
 export const LAG_THRESHOLD_MS = 10_000
 
 /**
@@ -81,7 +81,7 @@ export class NodeReports {
     })
   }
 
-  /** Returns which nodes run a group and whether it has ever had a leader, according to the connected nodes. */
+  /** Returns the nodes on which a group is running, and whether the group has ever had a leader. Based on the connected nodes' reports. */
   firstElectionFacts(group: number): FirstElectionState {
     const { node, consensus } = this.options
     const own = consensus.status(group) && createGroupReport(group, this.options)
@@ -96,8 +96,8 @@ export class NodeReports {
   }
 
   /**
-   * Returns whether a node may be a voter in a group. The result is true unless it is ruled out by the local Raft membership, by the node's
-   * own report, or by the reports of all primaries.
+   * Returns whether a node may be a voter in a group. Returns false only if one of these rules it out: the local Raft membership, the
+   * node's own report, or the reports of all primaries.
    */
   mayVote(node: string, group: number): boolean {
     const members = this.options.consensus.status(group)?.membership.members ?? []
@@ -153,7 +153,7 @@ export class NodeReports {
     return this.#empty.has(node)
   }
 
-  /** Returns whether a connected node's highest supported `_admin` feature version is lower than this node's. */
+  /** Returns whether a connected node supports only older feature versions of `_admin` than this node does. */
   isOlder(node: string): boolean {
     const report = this.#latest.get(node)
     return report !== undefined && (report.rulesMax ?? 1) < this.options.admin.featureVersionMax

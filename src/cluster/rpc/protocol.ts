@@ -19,12 +19,12 @@ export const ClusterRpc = {
     { readonly isRemoved: boolean; readonly hasConfiguration?: boolean }
   >('/myelin.Cluster/Standing'),
   store: defineRpc<PreservedStoreRequest, PreservedStoreResponse>('/myelin.Cluster/PreservedStore'),
-  /** The timeout allows for the remote node scanning a whole segment. */
+  /** The timeout is long, because the remote node may have to scan a whole segment. */
   history: defineRpc<HistoryRequest, HistoryResponse>('/myelin.Cluster/History', { timeoutMs: 60_000 }),
   clusterIdentity: defineRpc<ClusterIdentityRequest, ClusterIdentityResponse>('/myelin.Cluster/Fate', {
     inAnyCluster: true
   }),
-  /** The timeout allows for queueing behind another caller, and for reading a 2 GiB segment from a slow disk. */
+  /** The timeout is long, because the call may queue behind another one and then read a 2 GiB segment from a slow disk. */
   attest: defineRpc<AttestRequest, AttestResponse>('/myelin.Cluster/Attest', {
     timeoutMs: 10 * 60_000,
     inAnyCluster: true
@@ -73,8 +73,8 @@ export interface RejoinResponse {
 }
 
 /**
- * Asks whether a member on the calling node has been removed from a group. A node confirms this only if it has applied the removal, or has
- * applied the addition of a newer member on the same node.
+ * Asks whether a member on the calling node has been removed from a group. The receiver confirms this only if it has applied either the
+ * removal, or a change that adds a newer member on the calling node.
  */
 export interface RemovalStatusRequest {
   readonly group: number
@@ -97,9 +97,7 @@ export interface ClusterIdentityResponse {
   readonly self?: { readonly node: string; readonly cluster: string | null } | undefined
 }
 
-/**
- * Asks a node to attest that it has the tokens `from` (inclusive) to `to` (exclusive), so that the caller can purge its quarantined files.
- */
+/** Asks a node to attest that it has the tokens in the range [`from`, `to`), so that the caller can purge its quarantined files. */
 export interface AttestRequest {
   readonly cluster: string
   readonly contextId: number
@@ -114,10 +112,7 @@ export interface AttestRequest {
 }
 
 export type AttestResponse =
-  /**
-   * The node has just verified the range and is required to retain it. A purge needs `required` attestations from the same membership
-   * revision.
-   */
+  /** The node has just verified the range and must retain it. A purge needs `required` attestations, all with the same `revision`. */
   | { readonly attestation: { readonly node: string; readonly revision: number; readonly required: number } }
   /** An operator has already decided whether the caller's files are erased or preserved. */
   | { readonly order: 'erase' | 'preserve' }
@@ -160,7 +155,7 @@ export interface TransferLeadershipRequest {
   readonly to?: string | undefined
 }
 
-/** Requests the newest preserved store with this name. The node responds only once it has finished deleting the context with this id. */
+/** Requests the newest preserved store called `name`. The node responds only after it has finished deleting the context `contextId`. */
 export interface PreservedStoreRequest {
   readonly name: string
   readonly contextId: number
@@ -177,7 +172,7 @@ export interface PreservedStoreInfo {
   readonly logEnd: { readonly index: number; readonly term: number }
 }
 
-/** Requests the transaction that contains a token, from a running replica. */
+/** Asks a running replica for the transaction that contains a token. */
 export interface HistoryRequest {
   readonly name: string
   readonly group: number
@@ -190,7 +185,7 @@ export interface HistoryResponse {
   readonly stamp?: TransactionStamp | undefined
 }
 
-/** A preserved store that is being verified or has been rejected. It prevents its node from joining the context. */
+/** A preserved store that is being verified or has been rejected. Meanwhile, the node that holds it cannot join the context. */
 export interface UnverifiedStore {
   readonly group: number
   /** Whether the context is to be initialised from this store. */
@@ -245,7 +240,7 @@ export interface NodeReport {
   readonly isFull?: true | undefined
   readonly held?: readonly UnverifiedStore[]
   readonly failing?: readonly ContextFailure[]
-  /** Asks the receiver to resend its report. The sender dropped that report on a disconnect, which the receiver may not have noticed. */
+  /** Asks the receiver to resend its report. The sender discarded it after a disconnect that the receiver may not have noticed. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
 }
@@ -268,14 +263,11 @@ export interface CorruptionReport {
   readonly problem?: string | undefined
   /** Whether all affected files are missing. */
   readonly isMissing?: boolean
-  /** The repair directories that an operator has supplied on the node, and the ranges of corrupt events that are intact in them. */
+  /** The directories that an operator has supplied for repair on the node, and which corrupt events can be recovered from them. */
   readonly supply?: RecoverableEvents | undefined
 }
 
 export interface ReportResponse {
-  /**
-   * Whether the receiver is a cluster member; false means that it has lost its data or journal. Absent during startup, and in older
-   * releases.
-   */
+  /** Whether the receiver is a cluster member. If not, it has lost its data or journal. Absent during startup and in older releases. */
   readonly isMember?: boolean | undefined
 }

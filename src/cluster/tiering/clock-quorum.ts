@@ -1,6 +1,6 @@
 import { formatList } from '../../kernel/index.js'
 
-/** The maximum skew between clocks that are considered to agree. */
+/** Two clocks are considered to agree if they differ by at most this much. */
 export const CLOCK_TOLERANCE_MS = 60_000
 /** The agreed time has jumped if its offset from the monotonic clock changes by more than this between two readings. */
 const JUMP_MS_MIN = 1000
@@ -19,8 +19,8 @@ export interface ClockReading {
 }
 
 /**
- * Returns the narrowest interval that contains the clocks of a majority of the nodes, or undefined if no majority agrees. If any of those
- * clocks is correct, the interval contains the true time. `readings` must have one entry for every node in the cluster.
+ * Returns the narrowest interval that contains the clocks of a majority of the nodes, or undefined if no majority agrees. If at least one
+ * of those clocks is correct, the interval contains the true time. `readings` must have one entry for every node in the cluster.
  */
 export function agreedOffset(readings: readonly ClockReading[]): ClockOffset | undefined {
   const majority = Math.floor(readings.length / 2) + 1
@@ -34,14 +34,14 @@ export function agreedOffset(readings: readonly ClockReading[]): ClockOffset | u
 }
 
 /**
- * Returns whether the agreed time has jumped. Two majorities share a node, so their intervals overlap unless a clock was stepped or this
- * machine was suspended.
+ * Returns whether the agreed time has jumped between two readings. Any two majorities share a node, so the two intervals overlap unless a
+ * clock was stepped or this machine was suspended.
  */
 export function hasJumped(before: ClockOffset, now: ClockOffset): boolean {
   return Math.abs(distanceMs(before, now)) > JUMP_MS_MIN
 }
 
-/** Describes the nodes that are unreachable or skewed relative to `reference`. The values are rounded, so that the text rarely changes. */
+/** Describes the nodes that are unreachable or whose clocks differ from `reference`. Skews are rounded to keep the text stable. */
 export function describeClocks(readings: readonly ClockReading[], reference: ClockOffset): string {
   return formatList(
     readings.flatMap(({ node, offset }) => {

@@ -57,7 +57,7 @@ export class ClusterClock {
     return this.#time()
   }
 
-  /** Returns the cluster time from a new reading. A cached reading may be wrong, because the monotonic clock stops during suspend. */
+  /** Reads the cluster time anew. A cached reading may be wrong, because the monotonic clock stops while the machine is suspended. */
   async fresh(): Promise<ClusterTime> {
     await this.#reading.current
     await this.#read()
@@ -83,8 +83,8 @@ export class ClusterClock {
   async #readAll(): Promise<void> {
     const { node: self, metadata, connected, clock } = this.options
     const { nodes } = metadata()
-    // A single node has no peers, even if a rename makes its own record look like one. Also skip dead nodes that are being removed, because
-    // their removal may itself be waiting for a deletion.
+    // A standalone node has no peers, although after a rename its own record looks like a peer's. Also skip dead nodes that are being
+    // removed, because their removal may itself be waiting for events to be deleted.
     const peers = nodes.filter(
       ({ name, leaving }) =>
         nodes.length > 1 && name !== self && (leaving === undefined || connected().includes(name))

@@ -2,9 +2,9 @@ import type { TimeWatermark } from '../../eventstore/index.js'
 import { CLOCK_TOLERANCE_MS } from './clock-quorum.js'
 import type { ClusterTime } from './cluster-clock.js'
 
-/** The longest period for which the clocks and the policy must be stable before events are watermarked or deleted. */
+/** The clocks and the policy must be stable for a while before events are watermarked or deleted. This is the upper limit on that wait. */
 const STABILITY_WINDOW_MS_MAX = 60 * 60_000
-/** With four seals per retention time, an event is deleted at most 25% later than the retention time specifies. */
+/** Sealing the active segment four times per retention period means that an event outlives its retention time by at most 25%. */
 const SEALS_PER_RETENTION_TIME = 4
 
 /** The input of `planDeletion`: one replica's view of its context. */
@@ -15,8 +15,8 @@ export interface DeletionPlanInput {
   readonly policyAgeMs: number
   readonly time: ClusterTime
   /**
-   * Whether this round has already written a watermark. A round writes at most one, because under constant appends a new watermark may
-   * always be due, which would starve deletion.
+   * Whether this round has already written a watermark. A round writes at most one. Under constant appends a new watermark may always be
+   * due, so deletion would otherwise starve.
    */
   readonly hasMarked: boolean
   readonly nextToken: number
@@ -74,7 +74,7 @@ function dueMarking(
   { retentionMs, nextToken, activeSegment, markedBefore, lastSeal }: DeletionPlanInput,
   nowMs: number
 ): DeletionStep | undefined {
-  // Use the absolute difference, so that a seal dated in the future does not block later ones.
+  // Use the absolute difference, so that a seal with a future timestamp does not block later seals.
   const isSealDue =
     lastSeal === undefined || Math.abs(nowMs - lastSeal.atMs) >= retentionMs / SEALS_PER_RETENTION_TIME
   if (Number.isFinite(retentionMs) && isSealDue && nextToken > (lastSeal?.token ?? 0)) return { kind: 'seal' }

@@ -28,9 +28,9 @@ export interface DeletionInput {
 }
 
 /**
- * One round of deletion by age for a context. The leader executes the steps from `planDeletion`. Followers plan without executing, so that
- * they can report a suspension and already have clock readings when they become leader. Contexts with deletion disabled also watermark
- * their sealed segments, in case a policy is set later.
+ * One round of deletion by age for a context. The leader executes the steps from `planDeletion`. Followers only plan them, which lets a
+ * follower report a suspension and have clock readings ready if it becomes leader. Even if deletion is disabled, the round writes
+ * watermarks for sealed segments, in case a policy is set later.
  */
 export class DeletionRound {
   readonly #retentionMs: number

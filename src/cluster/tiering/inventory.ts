@@ -5,7 +5,7 @@ import { storesEvents } from '../metadata/records.js'
 /** The events that a member holds on its own disk. */
 export interface ReplicaInventory {
   readonly member: number
-  /** The latest membership revision known to the member. From then on, the member never offloads to a SECONDARY of an earlier revision. */
+  /** The latest membership revision that the member knows. The member will never again offload on the basis of an earlier revision. */
   readonly revision: number
   readonly firstToken: number
   /** The offload watermark: no member has offloaded an event at or after this token. */
@@ -31,7 +31,7 @@ export function departingMembers(actual: readonly Member[], desired: readonly Me
   })
 }
 
-/** Counts the events that are eligible for offloading, once for each member that holds them. */
+/** Counts the events that are eligible for offloading. An event is counted once for each member that holds it. */
 export function countOldEvents(inventories: readonly ReplicaInventory[]): number {
   const to = Math.max(...inventories.map(({ expiredBefore }) => expiredBefore))
   const ranges = inventories.flatMap(({ ranges }) => ranges)
@@ -40,8 +40,8 @@ export function countOldEvents(inventories: readonly ReplicaInventory[]): number
 
 /**
  * Returns whether a departing member may hold the last copy of old events. An event is safe if it is on a remaining SECONDARY, or on all
- * remaining primaries that responded. An unreachable member is assumed to hold all events, unless the group cannot commit appends until
- * that member is removed.
+ * remaining primaries that responded. A departing member that is unreachable is assumed to hold all events. The exception is a member that
+ * must be removed before the group can commit appends again.
  */
 export function mayHoldLastCopy(
   departing: Member,

@@ -13,7 +13,7 @@ interface Inquiry {
 }
 
 const REFRESH_MS = 1000
-/** Must exceed the membership reconciler's polling interval, even on a node with very many contexts. */
+/** How long a query result is valid. Must exceed the membership reconciler's polling interval, which grows with the number of contexts. */
 const VALID_MS = 30_000
 
 /** Keeps a member in its role as long as it may hold the last copy of old events. Runs on the context's leader. */
@@ -24,9 +24,7 @@ export class LastCopyGuard {
 
   constructor(private readonly options: ComponentOptions) {}
 
-  /**
-   * Returns the departing members that must stay for now. Never blocks: if there is no recent inventory, all departing members must stay.
-   */
+  /** Returns the departing members that must stay for now. Never blocks: without a recent inventory, it returns all departing members. */
   needed(record: ContextRecord, actual: readonly Member[]): Member[] {
     const leaving = departingMembers(actual, this.options.metadata().membersOf(record))
     if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
@@ -42,7 +40,7 @@ export class LastCopyGuard {
       : leaving
   }
 
-  /** Returns the number of old events on all members at the last query. It grows while the others fetch a departing member's events. */
+  /** Returns the number of old events on all members, as of the last query. It grows as the events of a departing member are copied. */
   oldEventsHeld(record: ContextRecord): number {
     const store = this.options.eventStore.find(record)
     return (store && this.#oldEventsHeld.get(store)) ?? 0
@@ -51,13 +49,13 @@ export class LastCopyGuard {
   async #inquire(replica: ReplicaView, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: replica.desired.revision }
     this.#inquiries.set(replica.store, inquiry)
-    // The query fails if this node loses leadership, or if an active backup without a replica prevents a new leader from committing. The
-    // only fix for the second case is to remove that backup. Its files are retained or quarantined, so it alone may leave on failure.
+    // The query fails if this node loses leadership. It also fails if a new leader cannot commit because an active backup has no replica,
+    // and the only fix is to remove that backup. Such a backup may therefore leave even on failure. Its files are retained or quarantined.
     const free = await this.#findFree(replica, leaving).catch(() => this.#lostBackups(replica, leaving))
     inquiry.result = { atMs: this.options.clock.monotonicMs(), free }
   }
 
-  /** Returns the ids of the active backups whose node has lost its log or reports no replica under that id. */
+  /** Returns the ids of the active backups that have no replica: the node has lost its log, or does not report that member id. */
   async #lostBackups(replica: ReplicaView, leaving: readonly Member[]): Promise<number[]> {
     const lost: number[] = []
     for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {

@@ -10,8 +10,8 @@ const RETRY_MS = 250
 const READS_MAX = 32
 
 /**
- * Reads offloaded segments from the members that hold them, falling back to spare files on any node. A read retries until a source is
- * available, so that clients do not notice a node restart.
+ * Reads offloaded segments from the members that hold them. Falls back to preserved or quarantined files on any node. A read retries until
+ * a source is available, so that clients do not notice a node restart.
  */
 export class RemoteReads {
   readonly stats = { bytes: 0, active: 0, failures: 0 }
@@ -80,8 +80,8 @@ export class RemoteReads {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
-      // Do not await the stub check: it waits for any running fetch, and this read may belong to that fetch. If the check replaces the
-      // stub, `signal` aborts this read.
+      // Do not await the stub check. It waits for any running fetch, and this read may be part of that fetch, which would deadlock. If the
+      // check replaces the stub, `signal` aborts this read.
       if (!isStubChecked) void eventStore.integrity.checkStub({ name, group }, summary.segment)
       isStubChecked = true
       await sleep(clock, RETRY_MS)
@@ -95,7 +95,7 @@ export class RemoteReads {
     )
   }
 
-  /** Returns the other replicas in order of preference: secondaries, backups, primaries. The first two retain all events. */
+  /** Returns the other replicas in order of preference: secondaries and then backups, which retain all events, and finally primaries. */
   #candidates(group: number): string[] {
     const { members = [], self } = this.options.consensus.membershipOf(group) ?? {}
     const rank = (role: string) => (role === 'SECONDARY' ? 0 : role === 'PRIMARY' ? 2 : 1)

@@ -24,7 +24,7 @@ interface SummaryRequest extends ContextKey {
   readonly segment: number
   /** The token after the requested range. If absent, the node describes only an existing file. Release 0.3.0 ignores this field. */
   readonly nextToken?: number | undefined
-  /** If set, the node may also describe a file from a preserved store that it is reusing, if the file has at least this version. */
+  /** If set, the node may also describe a file in a preserved store that is being reused. The file must have at least this version. */
   readonly versionMin?: number | undefined
 }
 
@@ -34,11 +34,11 @@ const DATA = { lane: 'data', timeoutMs: 10_000 } as const
 
 /** The RPCs that query another node's replica of a context. They fail with AXONIQ-7000. */
 export const ReplicaRpc = {
-  /** Reads bytes of a segment file. Fails unless the node's replica or its spare files hold exactly the segment's records. */
+  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, either in its replica or in spare files. */
   read: defineRpc<ReadRequest, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
   /**
-   * Succeeds if the node is a SECONDARY at the caller's membership revision, stores the segment's events durably, and has just verified
-   * them. The timeout allows for reading a 2 GiB segment from a slow disk.
+   * Confirms that the node has a segment. The node must be a SECONDARY at the caller's membership revision and store the events durably. It
+   * verifies them before responding, so the timeout allows for reading a 2 GiB segment from a slow disk.
    */
   confirm: defineRpc<ConfirmRequest, void>('/myelin.Retention/Confirm', { ...DATA, timeoutMs: 10 * 60_000 }),
   /**
@@ -78,7 +78,7 @@ export function replicaMethods(options: ComponentOptions): GrpcMethod[] {
       if (!replica.isCurrent) throw new Error('its role is changing')
     }),
     method(ReplicaRpc.summary, async request => {
-      // A forked replica must not respond with a summary, because the caller may adopt it without being able to verify it.
+      // A forked replica must not return a summary. The caller cannot always verify a summary before adopting it.
       const isForked = options.consensus.status(request.group)?.fork !== undefined
       const summary = isForked ? undefined : await summaryFor(ReplicaView.of(options, request), request)
       return summary ?? null
@@ -107,8 +107,8 @@ async function summaryFor(
 }
 
 /**
- * Throws if the event volume may be unmounted. An empty context opens even on a bare mount point, and mounting the volume later would hide
- * any events that were offloaded to this node.
+ * Throws if the event volume may be unmounted. An empty context can open even on a bare mount point. Events offloaded to this node would
+ * then be hidden as soon as the volume is mounted.
  */
 async function requireVolume({ metadata, eventStore }: ComponentOptions): Promise<void> {
   for (const name of eventStore.corruptContexts.keys()) {

@@ -17,7 +17,7 @@ import type { ReplicaInventory } from './inventory.js'
 export class ReplicaView {
   readonly desired: GroupRecord
   readonly state: ContextStore['state']
-  /** The progress objects of `state`. They stay bound to `state` even after a state transfer has replaced the store's current state. */
+  /** The progress trackers of `state`. They keep referring to `state`, even if a state transfer gives the store a new state object. */
   readonly retention: RetentionProgress
   readonly transformations: TransformationProgress
 
@@ -73,10 +73,7 @@ export class ReplicaView {
     return this.options.metadata().nodes.some(({ name, member }) => name === node && member > id)
   }
 
-  /**
-   * Catches up with `_admin` and returns whether this view is still current. Stale metadata may list a SECONDARY or property that was
-   * removed.
-   */
+  /** Catches up with `_admin`, and returns whether this view is still current. A stale view may list a removed SECONDARY or property. */
   async confirmCurrent(): Promise<boolean> {
     await this.options.sequencer.readBarrier?.(ADMIN_GROUP)
     return this.isCurrent

@@ -10,8 +10,7 @@ import type { ReplicaView } from './replica-view.js'
 const SEGMENTS_MAX = 64
 
 /**
- * One round of reconciling a context's segment files with its retention policy and roles. It persists no tasks, so it can stop at any
- * point.
+ * One round of reconciling a context's segment files with its retention policy and roles. It persists no tasks and can stop at any point.
  */
 export class RetentionRound {
   constructor(
@@ -47,8 +46,8 @@ export class RetentionRound {
   }
 
   /**
-   * Fetches the remaining events of a partially deleted segment. A member with different segment boundaries removes the deleted events from
-   * its disk, and can then no longer serve the original file.
+   * Fetches the remaining events of a partially deleted segment. This is necessary because a member with different segment boundaries may
+   * remove the deleted events from its disk, and could then no longer serve the original file.
    */
   async #restore(summary: SegmentSummary): Promise<void> {
     if (this.#segments.isHeld) throw new Error("a backup or a state transfer is copying this node's files")
@@ -81,8 +80,8 @@ export class RetentionRound {
 
   async #offload(token: number): Promise<void> {
     const { replica } = this
-    // Skip partially deleted segments: a SECONDARY with different boundaries may have removed the deleted events, and could not serve the
-    // file.
+    // Do not offload a partially deleted segment. A SECONDARY with different segment boundaries may already have removed the deleted
+    // events, and could not serve the file.
     const whole = this.#segments
       .storedBefore(token)
       .filter(({ segment }) => segment >= replica.state.segments.firstToken)
@@ -119,7 +118,7 @@ export class RetentionRound {
     }
   }
 
-  /** Fetches offloaded segments back, newest first. If the oldest segments are lost everywhere, the newer segments are still recovered. */
+  /** Fetches offloaded segments back. Starts with the newest, so that old segments that are lost everywhere do not block the others. */
   async #fetch(): Promise<void> {
     const { fs, directory, freeBytesMin } = this.replica.store.options
     await this.#reclaimLocalFiles()

@@ -43,7 +43,7 @@ const RETRY_MS_MAX = 10_000
 /** Occasional failures are normal, for example when a SECONDARY lags briefly or the leader changes. */
 const FAILURES_TO_REPORT = 3
 
-/** Runs tiered storage and deletion by age for all contexts on this node, and connects their stores to the replicas on other nodes. */
+/** Runs tiered storage and deletion by age for all contexts on this node. Also lets their stores read from replicas on other nodes. */
 export class Retention {
   readonly reads: RemoteReads
   readonly guard: LastCopyGuard
@@ -69,7 +69,7 @@ export class Retention {
     )
   }
 
-  /** The contexts whose rounds keep failing. Suspended deletion is excluded, because it has its own health finding. */
+  /** The contexts whose rounds keep failing. A suspension of deletion by age is not listed, because it has its own health finding. */
   get failures(): ContextFailure[] {
     return this.#replicas().flatMap(replica => {
       const { problem, suspension } = this.#progressOf(replica)

@@ -27,8 +27,8 @@ export interface ParsedTemplate {
 }
 
 /**
- * Parses `cluster-template.yml` for the node `own`. Returns undefined if the text contains no template. Throws on the first error, naming
- * its line and key.
+ * Parses `cluster-template.yml` for the node `own`. Returns undefined if the text contains no template. Throws at the first invalid value,
+ * with its line and key in the message.
  */
 export async function readTemplate(
   file: string,
@@ -100,7 +100,7 @@ function readRoles(list: TemplateValue, isAdmin: boolean): NodeAndRole[] {
   return roles
 }
 
-/** Reads the applications and users. An application without a token gets a random one, and is unusable until the token is renewed. */
+/** Reads the applications and users. An application without a token gets a random one, so it is unusable until an operator renews it. */
 async function readAccess(
   applications: TemplateValue,
   users: TemplateValue,
@@ -139,7 +139,7 @@ async function readAccess(
   return access
 }
 
-/** Reads a token or password, or '' if absent. Rejects a `${...}` placeholder, which would otherwise become an easily guessed secret. */
+/** Reads a token or password, or returns '' if absent. Rejects `${...}` placeholders: taken literally, they would be easy to guess. */
 function readSecret(value: TemplateValue): string {
   const secret = value.text('')
   if (/^\$\{.+\}$/.test(secret)) throw value.error('placeholders are not supported in a template')

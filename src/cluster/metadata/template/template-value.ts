@@ -8,7 +8,7 @@ interface Source {
   readonly lines: Yaml.LineCounter
 }
 
-/** A possibly absent value in a YAML file. It tracks its line and key for error messages. */
+/** A value in a YAML file, which may be absent. Tracks its line and key for use in error messages. */
 export class TemplateValue {
   readonly #node: unknown
 
@@ -26,7 +26,7 @@ export class TemplateValue {
   static async parse(file: string, text: string): Promise<TemplateValue> {
     const { default: yaml } = await import('yaml')
     const lines = new yaml.LineCounter()
-    // Pretty errors quote the source line, which may contain a password.
+    // Disable `prettyErrors`, because those messages quote the source line, which may contain a password.
     const document = yaml.parseDocument(text, { lineCounter: lines, prettyErrors: false })
     const [error] = document.errors
     const root = new TemplateValue({ file, yaml, document, lines }, document.contents, {

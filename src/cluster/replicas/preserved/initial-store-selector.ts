@@ -17,7 +17,7 @@ type Stores = ReadonlyMap<string, PreservedStoreInfo | undefined>
 const WAIT_MS_MAX = 10_000
 const RETRY_MS = 100
 
-/** Selects the initial store of a new context: a store restored from a backup on a connected node, or else the newest preserved store. */
+/** Selects a new context's initial store. Prefers one restored from a backup on a connected node, then the newest preserved store. */
 export class InitialStoreSelector {
   constructor(private readonly options: InitialStoreSelectorOptions) {}
 
@@ -39,8 +39,8 @@ export class InitialStoreSelector {
       .filter(([, store]) => store && newerFirst(store, newest) === 0)
       .map(([one]) => one)
       .sort()
-    // A manifest may wrongly mark a DCB store as classic, so also check the metadata. Do so even for the store of an older context with
-    // this name. That store is still the newest if the later context was deleted before it opened.
+    // A manifest may wrongly mark a DCB store as classic, so also check the metadata. This applies even if the store belongs to an older
+    // context with the same name. Such a store is still the newest one if the later context was deleted before it was ever opened.
     const wasDcb = newest.dcb || (newest.contextId !== BACKUP_CONTEXT_ID && before?.dcb === true)
     if (wasDcb !== dcb)
       throw new ServerError(
@@ -82,8 +82,8 @@ export class InitialStoreSelector {
   }
 
   /**
-   * Queries all nodes for their preserved stores. Responses from a majority of the former primaries suffice, because any majority includes
-   * a node with every committed entry (Raft §5.4.1).
+   * Queries all nodes for their preserved stores. It is enough if a majority of the former primaries respond, because any majority includes
+   * a node that has every committed entry (Raft §5.4.1).
    */
   async #queryAll({ name, contextId, primaries }: PreservedContext): Promise<Stores> {
     const { node: self, metadata, query, connected, clock } = this.options

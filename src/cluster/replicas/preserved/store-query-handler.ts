@@ -42,7 +42,7 @@ export class StoreQueryHandler {
     }
   }
 
-  /** Returns the replica's next token. If the replica has the event at `token`, also returns the stamp of that event's transaction. */
+  /** Returns the replica's next token. If the replica has the event at `token`, also returns the stamp that identifies its transaction. */
   async history({ name, group, token }: HistoryRequest): Promise<HistoryResponse> {
     const { eventStore, sequencer } = this.options
     await sequencer.readBarrier?.(group)
@@ -56,7 +56,8 @@ export class StoreQueryHandler {
         ? new OfflineSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
     ).catch(async (error: unknown) => {
-      // Use the record header instead. An error could deadlock: the caller could not rejoin, yet repair or --accept-loss may need it.
+      // If the record is corrupt, fall back to its header. Failing here could cause a deadlock: the caller could not rejoin, but the repair
+      // or --accept-loss may need the caller to take part.
       if (!(error instanceof StorageCorruptionError)) throw error
       const found = await readStampFromHeader(segments.integrity.source, segments.segmentOf(token), token)
       if (found === undefined) throw error

@@ -8,7 +8,7 @@ import type { UnverifiedStore } from '../../rpc/protocol.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from '../leader-history.js'
 
 export interface PreservedStoreVerifierOptions extends LeaderHistoryOptions {
-  /** Triggers a reconciliation, which calls `isReady` again for the missing contexts. */
+  /** Triggers a reconciliation, which calls `isReady` again for each context that has no local replica yet. */
   readonly reconcile: () => void
 }
 
@@ -29,8 +29,8 @@ const POLL_MS = 1000
 const REPAIR_RETRY_MS = 15_000
 
 /**
- * Delays the creation of a local replica until its preserved store is verified to match the context. The files are read in the background,
- * because that can take minutes. A store that does not match is never modified, except to repair corrupt event files.
+ * Verifies that a preserved store matches its context, and delays the creation of the local replica until then. Reading the files can take
+ * minutes, so it happens in the background. A store that does not match is never modified, except to repair corrupt event files.
  */
 export class PreservedStoreVerifier {
   readonly #checks = new Map<number, Check>()
@@ -52,7 +52,8 @@ export class PreservedStoreVerifier {
   }
 
   /**
-   * Returns true if the replica must be created now, because it has no preserved store on this node or its store has just been installed.
+   * Returns true if the caller must now create the replica. That is the case if this node has no preserved store for the context, or if the
+   * store has just been installed.
    */
   async isReady(record: ContextRecord & ContextDefinition, member: Member): Promise<boolean> {
     const { preserved, checkpointer } = this.options.eventStore
@@ -135,7 +136,8 @@ export class PreservedStoreVerifier {
     )
       return 'The directory from which the context was created no longer exists'
     if (check.verified === undefined) await eventStore.preserved.verifyState(directory)
-    // Skip the initial member's event files. They are scrubbed once it runs, when it can serve intact events and use all repair sources.
+    // On the initial member, skip the event files. They are scrubbed once the replica is running, because it can then serve its intact
+    // events and use all repair sources.
     if (report.isFirst) return undefined
     check.verified ??= await this.#verifyOrRepair(directory, record)
     const { token, last } = check.verified

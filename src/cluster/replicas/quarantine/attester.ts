@@ -13,7 +13,7 @@ import { ADMIN_GROUP } from '../../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../../metadata/records.js'
 import type { AttestRequest, AttestResponse } from '../../rpc/protocol.js'
 
-/** Two attestations let the data survive one more disk failure right after a purge. */
+/** With two attestations, the data survives even if a disk fails right after the purge. */
 const ATTESTATIONS_MAX = 2
 
 class PlaceholderError extends Error {}
@@ -27,7 +27,7 @@ export function archivingMembers(members: readonly Member[]): Member[] {
   return members.filter(({ role }) => storesEvents(role) && !(hasSecondary && role === 'PRIMARY'))
 }
 
-/** Attests that this node has a range of events intact and will retain them, so that another node can purge its quarantined copy. */
+/** Attests that this node has an intact copy of a range of events and will retain it. Another node can then purge its quarantined copy. */
 export class Attester {
   /** Serialises attestations. Its queue is bounded, because each peer sends one request at a time. */
   readonly #mutex = new Mutex()
@@ -62,7 +62,7 @@ export class Attester {
     if (eventStore.durableRange(record.group).nextToken < request.to)
       throw new Error(`it does not have the event with token ${request.to - 1}`)
     await this.#verify(store, request).catch(async (error: unknown) => {
-      // Record the corruption. The caller's files may be the last intact copy, and only recorded corruption is repaired from them.
+      // Record the corruption, so that it gets repaired from the caller's files. They may be the last intact copy.
       if (error instanceof StorageCorruptionError)
         await eventStore.integrity.check(record, [[request.from, request.to]])
       throw error
@@ -118,7 +118,7 @@ export class Attester {
       token = summary.nextToken
     }
     if (last === undefined) return
-    // Two replicas with the same transaction at the same log position have identical histories up to that point (Raft §5.3).
+    // If two replicas have the same transaction at the same log position, their histories are identical up to that point (Raft §5.3).
     const holder = summaries.findLast(({ segment }) => segment < to)
     const own =
       holder && to > segments.firstToken && (await findStamp(to - 1, visit => files.scan(holder, visit)))

@@ -23,7 +23,7 @@ interface EntryState {
   attempts: number
   /** Monotonic time at which the next purge attempt is due. */
   dueMs: number
-  /** The range that failed attestation last time. It is requested first, so that a repeated failure wastes no reads of other ranges. */
+  /** The range whose attestation failed last time. It is requested first, so that no other range is read in vain if it fails again. */
   doubtful?: QuarantinedRange | undefined
   /** Whether an operator command or the automatic purge is modifying the entry. */
   isLocked?: boolean
@@ -104,8 +104,8 @@ export class QuarantineManager {
   }
 
   /**
-   * Restores an entry as the initial store of the next context created with this name. Rejects like `purge`, and also with AXONIQ-1304 if
-   * the name is in use and AXONIQ-9000 if the entry is corrupt or incomplete.
+   * Restores an entry, so that the next context created with the name `context` starts from it. Rejects in the same cases as `purge`. Also
+   * rejects with AXONIQ-1304 if the name is in use, and with AXONIQ-9000 if the entry is corrupt or incomplete.
    */
   async restore(id: string, context: string): Promise<RestoredEntry> {
     const { metadata, eventStore, log } = this.options
@@ -170,7 +170,7 @@ export class QuarantineManager {
     this.start()
   }
 
-  /** Reloads the entries. Calls are serialised, because a slow, older listing could otherwise drop entries that a newer listing found. */
+  /** Reloads the entries. Calls are serialised, so that a slow directory scan cannot overwrite the result of a newer one. */
   #refresh(): Promise<void> {
     return this.#refreshMutex.run(() => this.#readEntries())
   }
