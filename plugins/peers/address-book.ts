@@ -4,7 +4,7 @@ import type { PeerAddress } from '../../src/peers/index.js'
 /** Maximum number of addresses learned from handshakes. At the limit, the oldest address is evicted. */
 const LEARNED_MAX = 1000
 
-/** Maps nodes to addresses, preferring the cluster metadata over the address that a node advertised in its handshake. */
+/** Maps node names to addresses. An address in the cluster metadata takes precedence over one advertised in a handshake. */
 export class AddressBook {
   #known: ReadonlyMap<string, PeerAddress> = new Map()
   readonly #learned = lruCache<string, PeerAddress>(LEARNED_MAX)

@@ -77,8 +77,8 @@ function readOptions(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'lo
 }
 
 /**
- * Returns the accepted internal tokens. During token rotation, which takes two rolling restarts, the previous token is accepted too. If
- * access control is enabled and no token is set, a random one is used, so that no other node can connect.
+ * Returns the accepted internal tokens. The previous token is included during a rotation, which takes two rolling restarts. If access
+ * control is enabled but no token is set, returns a random token, so that no other node can connect.
  */
 function internalTokens(settings: Settings): string[] {
   if (!settings.boolean(`${PREFIX}.accesscontrol.enabled`)) return []

@@ -236,14 +236,14 @@ export class PeerNetwork implements PeerLink {
     this.#update(node)
   }
 
-  /** Stops reconnecting to non-member nodes that had no connection at two consecutive sweeps. */
+  /** Stops reconnecting to a non-member node if it was disconnected at both this sweep and the previous one. */
   #sweep(): void {
     const lost = this.peers().filter(peer => !peer.isConnected && !this.#addresses.known.has(peer.node))
     for (const { node } of lost) if (this.#lost.has(node)) this.#forget(node)
     this.#lost = new Set(lost.map(({ node }) => node))
   }
 
-  /** Returns whether both the Raft and the call connections to the node are open. A kind that has never been used is ignored. */
+  /** Returns whether the Raft and call connections to the node are both open. If only one kind has ever been used, checks only that. */
   #isConnected(node: string): boolean {
     const raft = this.transport.isConnected(node)
     const calls = this.calls.isConnected(node)

@@ -39,7 +39,7 @@ export default definePlugin({
           bound.get(Fatal).end('exiting because log entries can no longer be stored reliably', error)
       })
     })
-    // Many members of `Sequencer` are optional, so without `Required` the compiler would miss a member renamed in only one of the types.
+    // Many members of `Sequencer` are optional. `Required` makes the compiler report one that `Consensus` lacks, such as after a rename.
     services.bind(Sequencer, bound => bound.get(ConsensusToken) satisfies Required<Sequencer>)
     services.add(HealthCheck, bound => consensusHealth(bound.get(ConsensusToken)))
     services.add(MetricsSource, bound => raftMetrics(bound.get(ConsensusToken)))

@@ -28,9 +28,9 @@ export interface Membership {
   readonly removed?: readonly MemberId[]
   /** The feature version in effect, which determines how entries are applied. Defaults to 1. */
   readonly rules?: number
-  /** Index up to which the secondaries have all events, so that primaries may delete them. If absent, nothing may be deleted. */
+  /** Primaries may delete events up to this index, because the secondaries have them. If absent, nothing may be deleted. */
   readonly purgeFloor?: number
-  /** The replicated disk identities, by member id. Each identifies the journal that holds the member's votes and acknowledged entries. */
+  /** The disk identity of each member, by member id. It identifies the journal that holds the member's votes and acknowledged entries. */
   readonly disks?: Readonly<Record<MemberId, number>>
 }
 
@@ -99,13 +99,13 @@ export interface StateMachine {
   apply(entry: CommittedEntry): unknown
   /** Called after each batch of applied entries. The next batch waits for the returned promise. */
   endBatch(): Promise<void> | undefined
-  /** Called whenever the leader changes, with whether this node is now the leader. */
+  /** Called whenever the leader changes. `isLeader` is true if this node is the new leader. */
   leaderChanged?(isLeader: boolean): void
   /** Whether this node cannot store new entries, for example on a nearly full disk. If so, leadership should move to another member. */
   readonly cannotWrite?: boolean
   /**
-   * Whether to fsync the commit index before applying an entry, so that a restart can replay the entry without a leader. This costs an
-   * extra fsync per batch. Otherwise, a crash may roll the state back to its last checkpoint until a leader makes contact.
+   * Whether to fsync the commit index before applying an entry, at the cost of an extra fsync per batch. A restarted node can then replay
+   * the entry without a leader. If false, a crash may roll the state back to its last checkpoint until a leader makes contact.
    */
   readonly needsDurableCommit?: boolean
   /** The highest feature version that this build supports. Defaults to 1. */
@@ -128,13 +128,13 @@ export interface StateTransfer {
   /** Opens a sink that replaces this node's state. Only one sink may be open at a time. */
   openSink(): Promise<StateSink>
   /**
-   * Returns whether a state is so small that fsyncs and round trips dominate its transfer time. `manifest` describes an incoming state;
-   * without it, this node's own state is meant. Many small transfers can run concurrently. Defaults to false.
+   * Returns whether a state is small, meaning that fsyncs and round trips dominate its transfer time. Many small transfers can run
+   * concurrently. Pass `manifest` to check an incoming state, or omit it to check this node's own state. Defaults to false.
    */
   isSmall?(manifest?: Buffer): boolean
   /**
-   * Number of preceding log digests to store with each checkpoint. Set it if the sink cannot verify by itself that an incoming state
-   * continues the receiver's history. Defaults to 0.
+   * How many digests of recent log entries to store with each checkpoint. They help detect an incoming state from a forked history, so set
+   * this if the sink cannot detect that by itself. Defaults to 0.
    */
   readonly recentDigestsMax?: number
 }
@@ -152,7 +152,7 @@ export interface StateSource {
 }
 
 export interface StateSink {
-  /** Returns a description of the data that is already present and verified, including data from an interrupted transfer. */
+  /** Starts receiving. Returns a description of the verified data that this node already has, such as from an interrupted transfer. */
   begin(manifest: Buffer): Promise<Buffer>
   /** Writes a chunk. Resolves once it is durable enough that a resumed transfer can skip it. */
   write(chunk: Buffer): Promise<void>
@@ -188,7 +188,7 @@ export interface TransportReceiver {
   received(node: string, messages: readonly GroupMessage[]): void
   /** Reports that messages to the node were lost, for one group or, if `group` is undefined, for all groups. */
   unreachable(node: string, group: number | undefined): void
-  /** Reports that the node's process is known to have exited, because a connection was refused or reset. */
+  /** Reports that the node's process has exited: its port refused a connection, or it has reconnected with a new incarnation. */
   ended(node: string): void
   streamOpened(node: string, header: Buffer, stream: PeerStream): void
   /** Returns whether this node is member `id` of the group. If not, the transport notifies the sender. If absent, any id is accepted. */

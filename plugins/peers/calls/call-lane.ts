@@ -16,7 +16,7 @@ export interface CallLaneOptions extends ReconnectOptions {
   readonly onChange: () => void
 }
 
-/** Outbound calls to one node on one lane. They are queued while the lane connects, and fail fast after a failed connection attempt. */
+/** Makes calls to one node on one lane. Calls are queued while the lane connects, and fail fast once a connection attempt has failed. */
 export class CallLane {
   readonly #connection: ReconnectingConnection
   #calls: OutboundCalls | undefined

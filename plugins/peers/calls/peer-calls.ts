@@ -26,14 +26,14 @@ interface PeerLanes {
 
 /** Maximum number of nodes that can be called by address at the same time. */
 const ADDRESSES_MAX = 64
-/** Key suffix for addresses that are called with `inAnyCluster`. Metrics omit these entries, because they duplicate a named node. */
+/** Marks the keys of connections opened with `inAnyCluster`. Metrics omit them, because the same node is also listed by name. */
 const ANY_CLUSTER = ' (any cluster)'
 const IDLE_MS = 10_000
 
 /** Makes calls to all peers. Each peer gets two connections, so that a command never queues behind a megabyte of events. */
 export class PeerCalls implements NodeCalls {
   readonly #nodes = new Map<string, PeerLanes>()
-  /** Nodes that are called by address, because a joining node knows no node names yet. These connections are closed when idle. */
+  /** Connections by address, which a joining node uses because it knows no node names yet. They are closed when idle. */
   readonly #addresses = new Map<string, PeerLanes>()
   #isClosed = false
 

@@ -32,7 +32,7 @@ export class InboundCallLane extends InboundCalls implements LaneHandler {
     this.onClosed(this)
   }
 
-  /** Requires several consecutive idle checks, so that a pause of this process is not mistaken for a silent caller. */
+  /** Closes a silent connection. It takes several idle checks in a row, so that a pause of this process is not blamed on the caller. */
   #check(): void {
     const { bytesRead } = this.frames
     if (bytesRead > this.#bytesRead) this.#silentChecks = 0

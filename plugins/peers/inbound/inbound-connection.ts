@@ -62,7 +62,7 @@ export class InboundConnection {
   readonly #handshakeTimer: Timer
   #caller: Pick<Hello, 'node' | 'cluster'> | undefined
   #handler: LaneHandler | undefined
-  /** Set from the arrival of the caller's hello until the caller has proved that it knows the internal token. */
+  /** The handshake so far. It is set when the caller's hello arrives, and cleared once the caller has proved that it has the token. */
   #transcript: HandshakeTranscript | undefined
 
   constructor(
@@ -164,7 +164,7 @@ export class InboundConnection {
   }
 }
 
-/** Copies the hello's header, because the hello is retained until the proof arrives and the header is a view of the read buffer. */
+/** Copies the hello's header out of the read buffer, because the hello must be kept until the proof arrives. */
 function ownCopy(hello: Hello): Hello {
   return { ...hello, header: Buffer.from(hello.header) }
 }

@@ -14,7 +14,7 @@ interface Replies {
   refuse(members: readonly GroupMember[]): void
 }
 
-/** Maximum number of rejected members to remember, so that each is reported to the sender only once. A full set is cleared. */
+/** Unknown member ids are remembered so that each is reported to the sender only once. The set is cleared when it reaches this size. */
 const REFUSED_MAX = 1024
 
 /** Passes the Raft messages that a peer sends on one lane to the Raft driver. */
@@ -49,7 +49,7 @@ export class InboundRaftLane implements LaneHandler {
     return message === undefined ? [] : [message]
   }
 
-  /** Drops messages addressed to a former group member on this node, and notifies the sender. The current member must not see them. */
+  /** Drops messages addressed to a former member, so that this node's current member never sees them. Notifies the sender. */
   #addressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
     const receiver = this.options.receiver()
     const isMember = ({ group, message }: GroupMessage) => receiver?.isMember?.(group, message.to) ?? true

@@ -26,7 +26,7 @@ export interface PeerListenerOptions extends HandshakeOptions {
 
 /** Maximum number of connections in the TLS handshake. Beyond that, the oldest is evicted. */
 const TLS_HANDSHAKES_MAX = 256
-/** Maximum number of connections in the peer handshake. At the limit, the address with the most connections loses its oldest. */
+/** Maximum number of connections in the peer handshake. Beyond that, the oldest connection from the busiest address is evicted. */
 const PENDING_MAX = 64
 /** Maximum number of connections from non-members. Beyond that, the oldest is evicted. */
 const NON_MEMBERS_MAX = 256
@@ -43,7 +43,7 @@ export class PeerListener implements ConnectionOwner {
   readonly #open = new Set<InboundConnection>()
   readonly #pending = new Set<InboundConnection>()
   readonly #nonMembers = new Set<InboundConnection>()
-  /** Connections by lane and node. A new connection for the same key implies that the old connection is dead, even if still open. */
+  /** The current connection for each lane and node. A new connection replaces the old one, which must be dead even if still open. */
   readonly #lanes = new Map<string, InboundConnection>()
   #knownNodes = 0
   #isListening = false
@@ -72,7 +72,7 @@ export class PeerListener implements ConnectionOwner {
     return this.#connections.open
   }
 
-  /** Whether the port is so close to its limit that rejected callers are disconnected immediately, without being sent a reason. */
+  /** Whether the connection limit is nearly reached. If so, rejected callers are disconnected immediately, without being sent a reason. */
   get isNearLimit(): boolean {
     return this.#connections.open > this.#connectionsMax - CLOSING_MAX
   }
@@ -92,7 +92,7 @@ export class PeerListener implements ConnectionOwner {
     if (!this.#isListening) return
     this.#isListening = false
     this.#connections.stopAccepting()
-    // Let the responses from this event loop iteration go out first. They are written only at the end of the iteration.
+    // Responses are written at the end of each event loop iteration. Wait for that, so that pending responses are still sent.
     await yieldToEventLoop(this.options.clock)
     for (const connection of this.#open) connection.finish()
     await this.#connections.closed(DRAIN_MS)
@@ -171,7 +171,7 @@ export class PeerListener implements ConnectionOwner {
     if (this.#pending.size > PENDING_MAX) this.#evictOldest(this.#pending, this.#busiestAddress())
   }
 
-  /** Returns the pending connections of the busiest address, so that a flood from one address evicts only its own connections. */
+  /** Returns the pending connections of the address that has the most. Evicting from these keeps a flood from affecting other callers. */
   #busiestAddress(): InboundConnection[] {
     const byHost = [...groupBy(this.#pending, ({ host }) => host).values()]
     return byHost.reduce((busiest, others) => (others.length > busiest.length ? others : busiest))

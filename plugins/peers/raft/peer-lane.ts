@@ -26,7 +26,7 @@ export interface LaneEvents {
   onLost(kind: DisconnectKind, reason: string | undefined): void
   /** Called when the queue has drained. */
   onDrained(): void
-  /** Called when the peer does not host the members listed in `gone`. An empty list means that the wrong node or process was reached. */
+  /** Called when the peer reports that it does not host some members. If `gone` lists none, the wrong node or process was reached. */
   onGone(gone: GoneNotice): void
 }
 

@@ -14,11 +14,11 @@ export interface PeerOptions extends Omit<LaneOptions, 'lane' | 'queuesWhileDown
 /** Share of `queueBytesMax` for acks and votes. These messages are small, so a full queue means that the peer has stopped reading. */
 const CONTROL_SHARE = 1 / 8
 
-/** The Raft connections to one peer: one for heartbeats, votes and acks, and one for appends, which avoids head-of-line blocking. */
+/** The two Raft connections to one peer. Appends use a separate connection, so that they never delay heartbeats, votes and acks. */
 export class Peer {
   readonly control: PeerLane
   readonly bulk: PeerLane
-  /** Groups for which dropped messages have been reported. Cleared when the queues have drained. */
+  /** Groups whose dropped messages have already been reported to Raft. Cleared when the queues have drained. */
   readonly #reported = new Set<number>()
   #incarnation = 0
   #isDown = false
@@ -94,7 +94,7 @@ export class Peer {
 
   #onOpen({ incarnation }: Welcome): void {
     const { target, log } = this.options
-    // A new incarnation means that the peer has restarted, although this node never noticed the old process exit.
+    // A new incarnation means that the peer has restarted. Report the exit of the old process if that has not been done yet.
     if (this.#incarnation !== 0 && this.#incarnation !== incarnation && !this.#isEndReported)
       this.#notify(receiver => receiver.ended(target))
     this.#incarnation = incarnation

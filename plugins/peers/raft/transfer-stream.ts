@@ -11,7 +11,7 @@ import type { FrameSocket } from '../sockets/frame-socket.js'
 
 const RECEIVED_BYTES_MAX = 2 * 1024 * 1024
 
-/** A bidirectional stream of chunks over one connection. Each side sends an end frame to distinguish completion from a lost connection. */
+/** A bidirectional stream of chunks over one connection. Each side sends an end frame, so a lost connection never looks complete. */
 export class TransferStream implements PeerStream {
   #link: FrameSocket | undefined
   #abortLink: ((error: Error) => void) | undefined

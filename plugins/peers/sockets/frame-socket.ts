@@ -27,7 +27,7 @@ export interface FrameSocketEvents {
 
 /** High-water mark of the socket's write buffer: large enough to saturate a fast link, but small enough to detect a slow link. */
 const UNSENT_BYTES_MAX = 1024 * 1024
-/** Up to this size, copying a frame behind its length prefix is cheaper than writing two buffers. */
+/** Frames up to this size are copied into one buffer with their length prefix, which is cheaper than writing two buffers. */
 const COPY_BYTES_MAX = 16 * 1024
 /** How long the peer has to read the last frame and close its side of the connection. */
 const LAST_FRAME_MS_MAX = 1000
@@ -79,7 +79,7 @@ export class FrameSocket {
     return this.socket.writableLength
   }
 
-  /** Sends a frame. Returns false on backpressure: the frame is still sent, but wait for `onDrain` before the next. */
+  /** Sends a frame. Returns false on backpressure. The frame is still sent, but the caller should wait for `onDrain` to send more. */
   write(frame: Buffer): boolean {
     const { socket } = this
     if (this.#isClosed || !socket.writable) return true
@@ -106,7 +106,7 @@ export class FrameSocket {
 
   /**
    * Stops reading. A paused connection cannot see the peer's pings, so it sends unsolicited pongs to show that it is alive. The first pong
-   * is sent immediately, because a series of short pauses would otherwise send none.
+   * is sent immediately. Otherwise a series of short pauses could pass without any pong.
    */
   pause(): void {
     this.socket.pause()
@@ -145,7 +145,7 @@ export class FrameSocket {
     this.socket.destroy()
   }
 
-  /** Returns whether writing may continue. A false result stays false until `onDrain`, because the writer is waiting for that event. */
+  /** Returns whether writing may continue. After returning false, it keeps doing so until `onDrain`, which the writer is waiting for. */
   #checkWritable(): boolean {
     if (this.socket.writableLength >= UNSENT_BYTES_MAX) this.#isBackpressured = true
     return !this.#isBackpressured
@@ -169,7 +169,7 @@ export class FrameSocket {
     else this.events.onFrame(frame)
   }
 
-  /** At most one pong is pending at a time, so that a peer that pings without reading cannot exhaust memory. */
+  /** Sends a pong unless one is already pending. Otherwise a peer could exhaust memory by sending pings and never reading. */
   #sendPong(): void {
     if (this.#isPongPending || !this.socket.writable) return
     this.#isPongPending = true

@@ -125,7 +125,7 @@ export class PeerConnection {
     }
   }
 
-  /** Pings even while a pong is outstanding, because the peer closes connections that go silent. */
+  /** Sends a ping even if the previous one is unanswered, because the peer closes connections that go silent. */
   #ping(): void {
     if (!this.#isConnected) return
     if (this.#pongTimer === undefined) this.#awaitPong()
@@ -138,7 +138,7 @@ export class PeerConnection {
       // This process may have been paused. Data that arrived in the meantime is read before `setImmediate` runs.
       setImmediate(() => {
         if (this.#pongTimer === undefined) return
-        // Data is still arriving, so the pong may be queued behind it.
+        // Data is still arriving, so the peer is alive. Its pong may be queued behind that data.
         if (this.frames.bytesRead > before) this.#awaitPong()
         else this.#giveUp('silent')
       })
@@ -160,7 +160,7 @@ export class PeerConnection {
     this.events.onLost(kind, this.#reason ?? error?.reason ?? this.#tlsHint(kind))
   }
 
-  /** Returns a hint if the failure looks like a TLS mismatch, because a TLS port closes a plaintext connection without a reply. */
+  /** Returns a hint if the peer may be using TLS while this node is not. A TLS port closes a plaintext connection without a reply. */
   #tlsHint(kind: DisconnectKind): string | undefined {
     const isSilentEnd = kind === 'reset' && this.#isConnected && this.frames.bytesRead === 0
     if (!isSilentEnd || this.options.openSocket !== undefined) return undefined

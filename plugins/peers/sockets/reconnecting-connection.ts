@@ -50,11 +50,11 @@ export interface ReconnectEvents {
 export type ConnectionState = 'idle' | 'connecting' | 'open' | 'waiting' | 'closed'
 
 const RETRY_MS_MIN = 20
-/** A connection that is lost within this time of opening is considered to be flapping, which increases the backoff. */
+/** A connection counts as flapping if it is lost this soon after opening. Flapping increases the backoff. */
 const STABLE_MS = 10_000
 const CLOSE_GRACE_MS = 200
 
-/** A connection to one peer on one lane that reconnects with exponential backoff. */
+/** Maintains one lane's connection to a peer, and reconnects with exponential backoff. */
 export class ReconnectingConnection {
   readonly stats = { connects: 0, losses: 0 }
   #state: ConnectionState = 'idle'
@@ -159,7 +159,7 @@ export class ReconnectingConnection {
     return RETRY_MS_MIN * 2 ** Math.min(this.#failures++, 10)
   }
 
-  /** Returns the delay after an open connection was lost. The first retry is immediate, to learn whether the peer is still running. */
+  /** Returns the delay before reconnecting a lost connection. The first retry is immediate, to learn whether the peer is still running. */
   #reconnectDelayMs(): number {
     if (this.options.clock.monotonicMs() - this.#openedMs >= STABLE_MS) this.#flaps = 0
     const before = this.#flaps++

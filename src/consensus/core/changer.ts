@@ -12,7 +12,7 @@ export class ConfChangeError extends Error {
 
 /**
  * Computes the next configuration without modifying the current one (Raft §6, dissertation §4.3; `confchange.Changer` in etcd). Members
- * that remain keep their progress. All methods throw `ConfChangeError` for an invalid change.
+ * that stay in the group keep their `Progress`. All methods throw `ConfChangeError` for an invalid change.
  */
 export class Changer {
   readonly #config: GroupConfig
@@ -118,7 +118,7 @@ export class Changer {
 
   #addProgress(id: MemberId, isLearner: boolean): void {
     const progress = new Progress(Math.max(this.lastIndex, 1), isLearner, this.tracker.limits)
-    // Treat a new member as recently active, or the next quorum check could depose the leader before the member has responded.
+    // Treat a new member as recently active. Otherwise the next quorum check could depose the leader before the member has responded.
     progress.recentActive = true
     this.#progress.set(id, progress)
   }
@@ -136,7 +136,9 @@ function countChangedMembers(before: ReadonlySet<MemberId>, after: ReadonlySet<M
   return count
 }
 
-/** Asserts that every member has a `Progress` and exactly one role, and that only a joint configuration has joint-only fields set. */
+/**
+ * Asserts that every member has a `Progress` and exactly one role. `learnersNext` and `autoLeave` may be set only in a joint configuration.
+ */
 function checkConfig(config: GroupConfig, progress: ReadonlyMap<MemberId, Progress>): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = config
   for (const id of [...voters, ...outgoing, ...learners, ...learnersNext]) {

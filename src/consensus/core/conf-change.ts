@@ -65,7 +65,7 @@ export function isLeaveJoint({ transition, changes }: ConfChange): boolean {
   return changes.length === 0 && transition === Transition.auto
 }
 
-/** Returns whether the change enters a joint configuration, because it has several steps or its transition requires one. */
+/** Returns whether the change enters a joint configuration. It does if it has several steps, or if `transition` is not `auto`. */
 export function entersJoint({ transition, changes }: ConfChange): boolean {
   return transition !== Transition.auto || changes.length > 1
 }

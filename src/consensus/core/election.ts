@@ -6,7 +6,7 @@ import { broadcastAppend } from './replication.js'
 import { type MemberId, NONE, Role } from './types.js'
 import { attachCommitInfo, maybeCommitByVote } from './vote-commit.js'
 
-/** The type of a campaign. `transfer` is requested by the leader, so it skips the pre-vote and voters ignore the leader's lease. */
+/** The type of a campaign. The leader itself requests a `transfer` campaign, so there is no pre-vote and voters ignore its lease. */
 export type CampaignType = 'preElection' | 'election' | 'transfer'
 
 /** Starts a campaign if this node is eligible. Called after an election timeout, or when the leader transfers leadership to this node. */
@@ -42,7 +42,7 @@ export function startCampaign(raft: Raft, campaign: CampaignType): void {
   }
 }
 
-/** Sends this node's vote for itself as a message, so that the vote is counted only after the term and the vote are durable. */
+/** Votes for this node by sending it a message. The message is delivered, and the vote counted, only once the vote is durable. */
 function voteForSelf(raft: Raft, isPreElection: boolean, term: number): void {
   const vote = new Message(isPreElection ? MessageType.preVoteResponse : MessageType.voteResponse, raft.id)
   vote.term = term
@@ -70,8 +70,8 @@ function requestVote(
 }
 
 /**
- * Grants or rejects a vote or pre-vote (Raft figure 2, RequestVote). Learners vote too, because they may have been promoted in a
- * configuration that they have not seen yet.
+ * Grants or rejects a vote or pre-vote (Raft figure 2, RequestVote). A learner votes too, because it may have been promoted to voter
+ * without knowing it yet.
  */
 export function handleVoteRequest(raft: Raft, request: Message): void {
   maybeCommitByVote(raft, request)
@@ -103,7 +103,7 @@ export function handleVoteResponse(raft: Raft, response: Message): void {
   const { from, type, reject } = response
   if (reject) {
     maybeCommitByVote(raft, response)
-    // If the rejection revealed a committed configuration change, this node has reverted to follower to apply that change first.
+    // A rejection can reveal that a configuration change is committed. This node has then become a follower, to apply the change first.
     if (raft.role !== Role.candidate && raft.role !== Role.preCandidate) return
   }
   const suffix = reject ? ' rejection' : ''

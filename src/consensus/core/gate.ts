@@ -1,14 +1,14 @@
 import { type Index, type MemberId, UNLIMITED } from './types.js'
 
-/** Configures the commit gate: `required` of the learners in `members` must have stored an entry before it is committed. */
+/** Configures the commit gate. `members` lists learners, and at least `required` of them must store an entry before it is committed. */
 export interface GateRule {
   readonly members: readonly MemberId[]
   readonly required: number
 }
 
 /**
- * The commit gate, which is used only on the leader. An entry is committed once a majority of the voters and `required` of the gate's
- * learners have stored it. The gate can only lower the commit index that Raft allows, so Raft's safety proof still holds.
+ * An additional commit condition, enforced by the leader. An entry must be stored by a majority of the voters, and also by at least
+ * `required` of the learners in `members`. The gate can only delay a commit, so Raft's safety proof still holds.
  */
 export class Gate implements GateRule {
   members: readonly MemberId[] = []
@@ -19,7 +19,7 @@ export class Gate implements GateRule {
     this.required = required
   }
 
-  /** Returns the highest index that `required` learners have stored, or `UNLIMITED` if none are required. */
+  /** Returns the highest index stored by at least `required` of the gate's learners, or `UNLIMITED` if none are required. */
   index(match: (id: MemberId) => Index): Index {
     const needed = Math.min(this.required, this.members.length)
     if (needed <= 0) return UNLIMITED

@@ -21,7 +21,7 @@ export interface LogOptions {
 }
 
 /**
- * The log of one group (Raft §5.3): the stable entries, read through `LogView`, followed by the unstable entries that are not durable yet.
+ * The log of one group (Raft §5.3). It consists of the durable entries, which are read through `LogView`, and an unstable tail.
  * Invariant: firstIndex - 1 <= applied <= applying <= committed <= lastIndex.
  */
 export class RaftLog {
@@ -123,7 +123,7 @@ export class RaftLog {
     return this.lastIndex
   }
 
-  /** Returns the index of the first of `entries` that is missing from the log or has a different term there, or 0 if all match. */
+  /** Compares `entries` with the log. Returns the index of the first one that is missing or has a different term, or 0 if all match. */
   findConflict(entries: readonly Entry[]): Index {
     for (const { index, term } of entries) {
       if (this.matches(index, term)) continue
@@ -139,8 +139,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the largest index at or below `index` whose term is at most `term`, along with that entry's term (0 if it is unknown). After a
-   * rejected append, the leader and the follower use it to backtrack by whole terms (Raft §5.3).
+   * Searches backward from `index` for an entry whose term is at most `term`. Returns its index and its term (0 if unknown). After a
+   * rejected append, the leader and the follower use this search to backtrack by whole terms (Raft §5.3).
    */
   findConflictByTerm(index: Index, term: Term): { index: Index; term: Term } {
     for (let at = index; at > 0; at--) {
@@ -159,9 +159,7 @@ export class RaftLog {
     this.committed = index
   }
 
-  /**
-   * Whether a committed configuration change has not been applied yet. If so, this node's voter set may be stale, so it must not campaign.
-   */
+  /** Whether a committed configuration change is still unapplied. If so, this node must not campaign: its voter set may be stale. */
   get hasUnappliedConfChange(): boolean {
     const first = this.confIndexes[0]
     return first !== undefined && first <= this.committed
@@ -173,8 +171,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the next committed entries to apply, so that at most `applyBytesMax` bytes are being applied at a time. Returns an empty array
-   * while a snapshot is pending or the entries are being loaded.
+   * Returns the next committed entries to apply. The batch is limited so that at most `applyBytesMax` bytes are being applied at a time.
+   * Returns an empty array while a snapshot is pending or the entries are being loaded.
    */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return []

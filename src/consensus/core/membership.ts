@@ -8,7 +8,7 @@ import { broadcastAppend, maybeCommit, maybeSendAppend } from './replication.js'
 import { restoreConfig } from './restore.js'
 import { type ConfState, EntryKind, type Index, isMember, NONE, Role, type SnapshotMeta } from './types.js'
 
-/** Placeholder limits for a configuration that is only computed and never used to send messages. */
+/** Placeholder flow control limits. They are used when a configuration is computed without being activated. */
 const NO_LIMITS = { inflightMessagesMax: 1, inflightBytesMax: 0 }
 
 export interface AppliedChange {
@@ -18,8 +18,8 @@ export interface AppliedChange {
 }
 
 /**
- * Applies the configuration change at `index` and returns the resulting configuration. Skips a change that an installed snapshot already
- * covers, because applying that change to the snapshot's newer configuration could fail or undo a later change.
+ * Applies the configuration change at `index` and returns the resulting configuration. The change is skipped if an installed snapshot
+ * already includes it. Applying it a second time could fail, or undo a later change.
  */
 export function applyConfChange(raft: Raft, index: Index, { change, computeGate }: AppliedChange): ConfState {
   if (index <= raft.confIndex) return raft.tracker.config.toConfState()
@@ -59,7 +59,7 @@ export function switchToConfig(raft: Raft): ConfState {
   return conf
 }
 
-/** Proposes to leave an auto-leave joint configuration, if this node is the leader and has applied the joint entry. */
+/** On the leader, proposes `LEAVE_JOINT` if the configuration has `autoLeave` set and the entry that made it joint has been applied. */
 export function completeAutoLeave(raft: Raft): void {
   const { config } = raft.tracker
   if (!config.autoLeave || raft.role !== Role.leader || raft.log.applied < raft.pendingConfIndex) return
@@ -76,8 +76,8 @@ export function completeAutoLeave(raft: Raft): void {
 }
 
 /**
- * Replaces the log and the configuration with those of a snapshot (Raft §7). Returns false if the snapshot is obsolete, the log already
- * contains the snapshot's last entry, or this node is not in the snapshot's configuration.
+ * Replaces the log and the configuration with those of a snapshot (Raft §7). Returns false if the snapshot is obsolete, if the log already
+ * contains the snapshot's last entry, or if this node is not in the snapshot's configuration.
  */
 export function restoreSnapshot(raft: Raft, snapshot: SnapshotMeta): boolean {
   const { index, term, conf } = snapshot

@@ -45,7 +45,7 @@ export class Message {
   reject = false
   /** In a rejected append response: the highest index at which the logs may match. `logTerm` is the term at that index. */
   hint: Index = 0
-  /** In heartbeats and their responses: the number of the heartbeat round, which identifies the reads that the response confirms. */
+  /** In heartbeats and their responses: the number of the heartbeat round. The leader uses it to match responses to pending reads. */
   readSequence = 0
   /** In ReadIndex requests and responses: an id chosen by the requester. */
   context = 0

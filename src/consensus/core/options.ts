@@ -4,8 +4,8 @@ import type { TraceSink } from './trace.js'
 import { type ConfState, type HardState, type Index, type MemberId, UNLIMITED } from './types.js'
 
 /**
- * Configures a Raft core (`Config` in etcd). Times are in ticks. Sizes are in bytes, measured by `entrySize` for `messageBytesMax` and
- * `applyBytesMax`, and by `payloadSize` otherwise. Limits must be at least 1, because 0 would silently stall the group.
+ * Configures a Raft core (`Config` in etcd). Times are in ticks and sizes in bytes. `messageBytesMax` and `applyBytesMax` are measured by
+ * `entrySize`, and all other sizes by `payloadSize`. Limits must be at least 1, because 0 would silently stall the group.
  */
 export interface RaftOptions {
   readonly id: MemberId
@@ -29,9 +29,9 @@ export interface RaftOptions {
   readonly messageEntriesMax: number
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
-  /** Maximum size of this leader's unapplied entries. Further proposals are dropped. With nothing pending, any size is accepted. */
+  /** Limit on the size of the leader's unapplied entries. Proposals that would exceed it are dropped, unless no entries are pending. */
   readonly uncommittedBytesMax: number
-  /** Maximum size of the entries that were handed to the driver and are not yet reported as applied. */
+  /** Limit on the total size of the entries that the driver is applying at any one time. */
   readonly applyBytesMax: number
   readonly asyncStorageWrites: boolean
   readonly preVote: boolean
@@ -51,8 +51,8 @@ export interface RaftOptions {
    */
   readonly votesAfterAppend: boolean
   /**
-   * Whether the commit of a single entry is piggybacked on the next append or heartbeat, or sent later by `sendCommitIndex`. If false,
-   * every commit is broadcast immediately, at the cost of a round trip to each peer.
+   * Whether to defer notifying peers when a single entry commits. They then learn of it from the next append, heartbeat or
+   * `sendCommitIndex` call. If false, every commit is broadcast immediately, at the cost of a round trip to each peer.
    */
   readonly deferCommitNotices: boolean
 }

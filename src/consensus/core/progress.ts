@@ -30,7 +30,7 @@ export class Progress {
   paused = false
   /** Whether the next entries for this peer are being loaded from disk. */
   loading = false
-  /** Whether the peer must receive a snapshot first, even if the log has all the entries it needs. */
+  /** Whether the peer must receive a snapshot before any entries, even if it could catch up from the log. */
   needsSnapshot = false
   /** The last commit index sent to the peer. It is lowered if the peer turns out to be missing entries. */
   sentCommit: Index = 0
@@ -118,8 +118,8 @@ export class Progress {
   }
 
   /**
-   * Lowers `next` after the peer has rejected the append following index `rejected`. `hint` is the highest index at which the logs may
-   * match. Returns false if the rejection is stale.
+   * Lowers `next` after the peer has rejected an append. `rejected` is the index that preceded the append's entries, and `hint` is the
+   * highest index at which the logs may match. Returns false if the rejection is stale.
    */
   maybeDecreaseTo(rejected: Index, hint: Index): boolean {
     if (this.state === ProgressState.snapshot) return false

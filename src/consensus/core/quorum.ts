@@ -18,7 +18,7 @@ export function majorityCommittedIndex(
   return indexes[indexes.length - majority(indexes.length)]!
 }
 
-/** Tallies a vote (Raft §5.2). It is won with a majority, and lost once a majority is out of reach. With no voters, it is won. */
+/** Tallies the votes (Raft §5.2). The result is `lost` once a majority is out of reach. An empty voter set always yields `won`. */
 export function majorityVoteResult(
   voters: ReadonlySet<MemberId>,
   votes: (id: MemberId) => boolean | undefined
@@ -48,7 +48,7 @@ export function jointCommittedIndex(
   )
 }
 
-/** Tallies a vote in a joint configuration. It is won only with both majorities, and lost as soon as either is lost (Raft §6). */
+/** Tallies the votes in a joint configuration (Raft §6). Winning requires a majority of both the old and the new voters. */
 export function jointVoteResult(
   incoming: ReadonlySet<MemberId>,
   outgoing: ReadonlySet<MemberId>,

@@ -106,7 +106,7 @@ export class RaftCore {
     this.raft.step(status)
   }
 
-  /** Applies a configuration change and updates the gate atomically, so that a commit never combines a new quorum with an old gate. */
+  /** Applies a configuration change and updates the gate atomically, so that the new quorum is never used with the old gate. */
   applyConfChange(index: Index, change: ConfChange, computeGate?: (conf: ConfState) => GateRule): ConfState {
     return applyConfChange(this.raft, index, { change, computeGate })
   }
@@ -252,12 +252,12 @@ export class RaftCore {
     return apply
   }
 
-  /** A response is needed whenever unstable entries exist, even from earlier writes, because each response covers the whole log. */
+  /** Any unstable entry requires a response, even one from an earlier write, because a response acknowledges the log up to its end. */
   #needsStorageResponse(snapshot: SnapshotMeta | undefined): boolean {
     return snapshot !== undefined || this.raft.log.unstable.entries.length > 0
   }
 
-  /** The response carries the current term, because another leader may overwrite the entries during the write (the ABA problem). */
+  /** Tags the response with the current term, to detect that a new leader may have overwritten the entries meanwhile (ABA problem). */
   #storageAppendResponse(snapshot: SnapshotMeta | undefined): Message {
     const { raft } = this
     const response = new Message(MessageType.storageAppendResponse, raft.id, APPEND_THREAD)

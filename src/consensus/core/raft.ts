@@ -63,7 +63,7 @@ export class Raft {
   pendingConfIndex: Index = 0
   /** The log index at which the active configuration took effect. */
   confIndex: Index
-  /** Payload size of the entries appended in this term and not yet applied. May underestimate, but never overestimates. */
+  /** Payload bytes that were appended in this term and are not applied yet. The value may be too low, but is never too high. */
   uncommittedBytes = 0
   electionElapsed = 0
   heartbeatElapsed = 0
@@ -205,7 +205,7 @@ export class Raft {
       return false
     }
     const index = this.log.append(entries)
-    // Like a follower, the leader acknowledges its entries with a message, so that they count toward the quorum only once durable.
+    // Like a follower, the leader acknowledges its entries with a message, so they count toward the quorum only once they are durable.
     const own = new Message(MessageType.appendResponse, this.id)
     own.index = index
     this.send(own)

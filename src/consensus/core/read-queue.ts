@@ -11,8 +11,8 @@ export interface ReadRequest {
 }
 
 /**
- * ReadIndex requests waiting for a quorum to confirm that this node was still the leader when they arrived (dissertation §6.4; `readOnly`
- * in etcd). Heartbeat rounds are numbered within a term and responses echo the number, so a response confirms only the requests that
+ * Pending ReadIndex requests (dissertation §6.4; `readOnly` in etcd). Before a request is served, a quorum must confirm that this node is
+ * still the leader. Heartbeat rounds are numbered within a term, and responses echo the number. A response confirms only the requests that
  * arrived before its round was sent.
  */
 export class ReadQueue {
@@ -45,7 +45,7 @@ export class ReadQueue {
     this.#isRoundQueued = true
   }
 
-  /** Records that the driver has taken the queued heartbeats, so later requests need a new round. */
+  /** Records that the driver has taken the queued heartbeats for sending. Requests that arrive from now on need a new round. */
   markRoundSent(): void {
     this.#isRoundQueued = false
   }

@@ -34,8 +34,8 @@ function startRead(raft: Raft, { from, context }: Message): void {
 }
 
 /**
- * Only one round is in flight at a time. Requests that arrive meanwhile share the next round, which starts when the current one is
- * confirmed or the next heartbeat is due.
+ * Starts a heartbeat round unless one is in flight. Requests that arrive during a round share the next one. That round starts when the
+ * current round is confirmed, or when the next periodic heartbeat is due.
  */
 function sendRoundIfDue(raft: Raft): void {
   if (raft.reads.isRoundDue) broadcastHeartbeat(raft)

@@ -13,8 +13,8 @@ export interface Ready {
   /** Messages to send to other nodes, in order. */
   readonly messages: readonly Message[]
   /**
-   * With asynchronous storage writes: the entries, the snapshot and, if it has changed, the hard state, to be stored in a single write.
-   * Writes must not be reordered. After the fsync, the driver delivers `responses` in order.
+   * With asynchronous storage writes: a request to store the entries, the snapshot and any changed hard state in a single write. Writes
+   * must not be reordered. After the fsync, the driver delivers `responses` in order.
    */
   readonly append: Message | undefined
   /** With asynchronous storage writes: the entries to apply, in order. The driver then passes the response to `step`. */

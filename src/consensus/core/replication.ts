@@ -9,9 +9,9 @@ export function broadcastAppend(raft: Raft): void {
 }
 
 /**
- * Broadcasts a new commit index, unless it can be deferred. Only the commit of a single entry is deferred. Larger commits are sent
- * immediately, so that peers can apply them while waiting for more. Commits of configuration changes are also sent immediately, because a
- * leader that removes itself must not be the only node that knows about the commit.
+ * Broadcasts a new commit index. The broadcast may be deferred only if a single entry was committed. Larger commits are sent immediately,
+ * so that peers can apply them while waiting for more entries. The commit of a configuration change is never deferred: a leader that
+ * removes itself must not be the only node that knows about the commit.
  */
 export function maybeBroadcastCommit(raft: Raft, before: Index): void {
   const { options, log } = raft
@@ -19,7 +19,7 @@ export function maybeBroadcastCommit(raft: Raft, before: Index): void {
   if (!options.deferCommitNotices || !isSingleEntry || log.hasUnappliedConfChange) broadcastAppend(raft)
 }
 
-/** Sends the commit index to the peers whose commit index it could advance. Returns the number of peers notified. */
+/** Sends the commit index to every peer that could advance its own commit index as a result. Returns the number of peers notified. */
 export function sendCommitIndex(raft: Raft, index: Index): number {
   let notified = 0
   for (const [id, progress] of raft.tracker.progress) {
@@ -38,8 +38,8 @@ export function sendAllAppends(raft: Raft, to: MemberId): void {
 }
 
 /**
- * Sends the peer its next entries, or a snapshot if they have been compacted (Raft §5.3, §7). An empty append conveys the commit index or
- * probes the peer's log. Returns whether a message was sent.
+ * Sends the peer its next entries, or a snapshot if those entries have been compacted (Raft §5.3, §7). An append without entries serves to
+ * deliver the commit index or to probe the peer's log. Returns whether a message was sent.
  */
 export function maybeSendAppend(raft: Raft, to: MemberId, sendIfEmpty: boolean): boolean {
   const progress = raft.tracker.progress.get(to)
@@ -94,7 +94,7 @@ function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolea
     return false
   }
   const snapshot = raft.log.snapshot(to)
-  // The peer would reject a snapshot taken before it joined, and the group could then wait for it forever.
+  // The peer would reject a snapshot that predates its membership. Sending one could leave the group waiting for the peer forever.
   if (snapshot === undefined || !isMember(snapshot.conf, to)) {
     raft.trace.debug(
       () =>
@@ -119,8 +119,8 @@ function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolea
 }
 
 /**
- * Sends a heartbeat to every peer. The commit index is capped at the peer's `match`, because beyond it the peer may still have entries from
- * another leader.
+ * Sends a heartbeat to every peer. The commit index is capped at the peer's `match`, because the peer's entries above `match` may still be
+ * those of a previous leader.
  */
 export function broadcastHeartbeat(raft: Raft): void {
   raft.reads.startRound()

@@ -21,8 +21,8 @@ export function restoreConfig(conf: ConfState, lastIndex: Index, limits: Progres
 }
 
 /**
- * Restores the hard state and the applied index. Applied entries are always committed, but the stored commit index may be lower than the
- * applied index, because the commit index is only written along with new entries.
+ * Restores the hard state and the applied index. The stored commit index may lag behind the applied index, because it is only written along
+ * with new entries. It is then raised, since applied entries are always committed.
  */
 export function restoreState(raft: Raft, { hardState: hard, applied }: RaftOptions): void {
   const { log, hex } = raft

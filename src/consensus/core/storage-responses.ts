@@ -14,7 +14,7 @@ export function appliedSnapshot(raft: Raft, { index }: SnapshotMeta): void {
   raft.appliedTo(index, 0)
 }
 
-/** Advances the applied index, and releases the entries' share of the apply and uncommitted size limits. */
+/** Advances the applied index. The entries no longer count toward `applyBytesMax` and `uncommittedBytesMax`. */
 export function handleStorageApplyResponse(raft: Raft, entries: readonly Entry[]): void {
   const last = entries.at(-1)
   if (last === undefined) return

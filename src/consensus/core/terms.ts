@@ -9,7 +9,7 @@ import { attachCommitInfo, maybeCommitByVote } from './vote-commit.js'
 export function handleHigherTerm(raft: Raft, message: Message): boolean {
   const { type, term, from } = message
   if (isVoteRequest(type) && !message.force && isInLease(raft)) {
-    // Ignore candidates within the minimum election timeout of the last contact with the leader (dissertation §4.2.3).
+    // Ignore candidates if the leader was in contact less than the minimum election timeout ago (dissertation §4.2.3).
     raft.trace.info(() => `${describeVote(raft, 'ignored', message)}: ${describeLease(raft)}`)
     return false
   }
@@ -26,15 +26,15 @@ export function handleHigherTerm(raft: Raft, message: Message): boolean {
 }
 
 /**
- * Handles a message with a stale term (Raft §5.1), replying with the current term where that is useful. The message is otherwise ignored,
- * except for information that is valid in any term: the sender's commit index, or an installed snapshot.
+ * Handles a message with a stale term (Raft §5.1). Some message types get a response that carries the current term. Only information that
+ * is valid in any term is used: the sender's commit index, or the fact that a snapshot was installed.
  */
 export function handleLowerTerm(raft: Raft, message: Message): void {
   const { checkQuorum, preVote } = raft.options
   const { type, from } = message
   maybeCommitByVote(raft, message)
   if ((checkQuorum || preVote) && (type === MessageType.heartbeat || type === MessageType.append)) {
-    // The response makes the stale leader step down. Otherwise a node that has a higher term but cannot win an election would be stuck.
+    // The response makes the stale leader step down. Without it, this node would be stuck in its higher term if it cannot win an election.
     raft.send(new Message(MessageType.appendResponse, from))
   } else if (type === MessageType.preVote) {
     raft.trace.info(() => describeVote(raft, 'rejected', message))

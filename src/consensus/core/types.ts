@@ -5,7 +5,7 @@ export type Term = number
 
 /** The placeholder id for "no member", as in no leader or no vote. */
 export const NONE: MemberId = 0
-/** Pseudo ids that address storage append and apply requests (`LocalAppendThread` and `LocalApplyThread` in etcd). */
+/** Pseudo member ids for the recipients of storage requests (`LocalAppendThread` and `LocalApplyThread` in etcd). */
 export const APPEND_THREAD: MemberId = -1
 export const APPLY_THREAD: MemberId = -2
 
@@ -23,7 +23,7 @@ export interface Entry {
   readonly data: Buffer
 }
 
-/** The state that must be durable before any message that depends on it is sent (Raft figure 2, persistent state). */
+/** Raft's persistent state (figure 2). A message that depends on this state is sent only after the state is durable. */
 export interface HardState {
   readonly term: Term
   readonly vote: MemberId

@@ -100,7 +100,7 @@ export class Unstable {
     this.snapshotInProgress = false
   }
 
-  /** Appends entries, truncating any existing ones from the first new index onward. Writes in progress for those indexes are redone. */
+  /** Appends entries, first truncating any that they overlap. Those indexes are written again, even if a write is already in progress. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const first = entries[0]!.index
     if (first === this.offset + this.entries.length) {

@@ -3,9 +3,9 @@ import type { Raft } from './raft.js'
 import { Role } from './types.js'
 
 /**
- * Adds this node's commit index to a vote request or rejection. Without it, elections can deadlock: a demoted leader with a longer log
- * rejects every candidate. A candidate could win without that vote under the new configuration, but never learns that the configuration is
- * committed (etcd #10563, raft-rs #411).
+ * Adds this node's commit index to a vote request or rejection, to prevent an election deadlock (etcd #10563, raft-rs #411). A demoted
+ * leader with a longer log rejects every candidate. Under the new configuration a candidate does not need that vote, but it must first
+ * learn that the configuration is committed.
  */
 export function attachCommitInfo(raft: Raft, message: Message): void {
   if (!raft.options.commitInVotes) return
@@ -14,9 +14,9 @@ export function attachCommitInfo(raft: Raft, message: Message): void {
 }
 
 /**
- * Advances the commit index from a vote message, if this log has the same entry. By the Log Matching Property, all earlier entries then
- * match too (Raft §5.3). Messages with a stale term are used too, because a commit is valid in every term. After a failed campaign has
- * raised its term, a node may need a stale message to learn of the configuration in which it can win.
+ * Adopts the commit index in a vote message, if this log contains the committed entry. By the Log Matching Property, all earlier entries
+ * then match too (Raft §5.3). Messages with a stale term also count, because a commit is valid in every term. This matters to a node whose
+ * failed campaigns have raised its term: it may have no other way to learn of the configuration in which it can win.
  */
 export function maybeCommitByVote(raft: Raft, { voteCommit, voteCommitTerm }: Message): void {
   const { log } = raft

@@ -40,8 +40,8 @@ export interface OpenedGroup {
 const NOT_RUNNING = 'it is not running on this node'
 
 /**
- * Runs all replication groups of a process (Multi-Raft). The groups share one loop, group commit to the log, and one transport call per
- * peer and loop iteration.
+ * Runs all replication groups of a process (Multi-Raft). The groups share one scheduler loop. Their log writes are batched (group commit),
+ * and so are their messages: each loop iteration makes one transport call per peer.
  */
 export class Consensus {
   readonly metrics: ConsensusMetrics
@@ -55,7 +55,7 @@ export class Consensus {
   readonly #shared: SharedResources
   readonly #ticker: Ticker
   readonly #supervisor: Supervisor
-  /** Whether `close` has started transferring leadership. From then on, groups in which this node is the sole voter reject proposals. */
+  /** Whether `close` has started transferring leadership. From then on, a group rejects proposals if this node is its sole voter. */
   #isClosing = false
   #isClosed = false
 
@@ -99,7 +99,7 @@ export class Consensus {
     return this.#shared.budget.bytes
   }
 
-  /** Opens and recovers the log. `checkpoints` gives, for each group, the position that its state already covers. */
+  /** Opens and recovers the log. `checkpoints` maps each group to the position of its last checkpoint. */
   async open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<OpenedGroup[]> {
     const recovered = await this.options.log.open(checkpoints)
     return recovered.map(
@@ -108,7 +108,7 @@ export class Consensus {
     )
   }
 
-  /** Sets the node name for each of these member ids in all groups, overriding any stale name in a group's membership. */
+  /** Sets the current node names of the given member ids. In every group, these names override those stored in the membership. */
   locateMembers(nodes: ReadonlyMap<number, string>): void {
     const { locatedNodes } = this.#shared
     locatedNodes.clear()
@@ -120,7 +120,7 @@ export class Consensus {
     return forceSingleMember({ group, position: applied, excluded }, this.#shared)
   }
 
-  /** Starts a group from the position `applied`. Resolves once it has replayed the entries known to be committed and accepts proposals. */
+  /** Starts a group at the position `applied`. Resolves once the known committed entries are replayed and proposals are accepted. */
   async start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is already running`)
     await this.options.log.recreateGroup(group)
@@ -135,7 +135,7 @@ export class Consensus {
     this.observed.forget(group)
     this.#shared.events.created(group, started.components.replica.core)
     this.#ticker.start()
-    // The group's log now accounts for the cached entries, so release the reservation.
+    // The cached entries now count toward the size of the group's log, so their reservation is no longer needed.
     this.cache.release(group)
     try {
       await startGroup(started, this.options.log, machine)
@@ -146,8 +146,8 @@ export class Consensus {
   }
 
   /**
-   * Proposes an entry, and resolves with the result of `apply`. On rejection, the error class indicates whether the entry may have been
-   * stored (`errors.ts`).
+   * Proposes an entry, and resolves with the result of `apply`. If the proposal fails, the error class indicates whether the entry may have
+   * been stored (`errors.ts`).
    */
   propose(group: number, data: Buffer): Promise<unknown> {
     const target = this.#groups.get(group)?.components
@@ -165,8 +165,8 @@ export class Consensus {
   }
 
   /**
-   * Resolves once this node has applied everything that was committed before the call, which makes a subsequent read linearizable
-   * (dissertation §6.4). Rejects with `RetryReadError` or `NotLeaderError` if that cannot be confirmed.
+   * Resolves once this node has applied everything that was committed before the call. A subsequent read is then linearizable (dissertation
+   * §6.4). Rejects with `RetryReadError` or `NotLeaderError` if the commit index cannot be confirmed.
    */
   readBarrier(group: number): Promise<void> {
     const target = this.#groups.get(group)?.components
@@ -232,8 +232,8 @@ export class Consensus {
   }
 
   /**
-   * Returns whether this node is an initial member of a multi-node group and has not stored the bootstrap entries yet, for example because
-   * the disk is full. Bootstrap entries are treated as applied even before they are stored.
+   * Returns whether this node has yet to store the group's bootstrap entries, for example because the disk is full. Only the initial
+   * members of a multi-node group can be in this state. They treat the bootstrap entries as applied even before storing them.
    */
   isBootstrapPending(group: number): boolean {
     return this.recoveredLog.isLost(group, this.applied(group))
@@ -252,7 +252,7 @@ export class Consensus {
     return this.#running(group).membershipChange.run(changes)
   }
 
-  /** Lowers the number of active backups required for a commit, for `forMs` or until this node loses leadership. */
+  /** Lowers the number of active backups required for a commit. The override ends after `forMs`, or when this node loses leadership. */
   relaxGate(
     group: number,
     { required, reason, forMs }: { required: number; reason: string; forMs: number }
@@ -324,7 +324,7 @@ export class Consensus {
   #notRunning(group: number): Error {
     const leader = this.observed.get(group)?.leader
     if (leader !== undefined) return new NotLeaderError(group, leader)
-    // This member was just removed or has not started yet, so another member may accept the proposal.
+    // This node has just left the group or has not started it yet. Another member may be able to accept the proposal.
     if (!this.#groups.has(group)) return new NotStoredError(group, NOT_RUNNING)
     return new GroupFailedError(`replication group ${group} is not running`)
   }

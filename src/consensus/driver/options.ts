@@ -29,9 +29,9 @@ export interface Limits {
   readonly sliceMs: number
   /** Maximum number of pending reads per group. */
   readonly readsMax: number
-  /** Maximum number of committed entries that the target of a leadership transfer may still have to apply. */
+  /** A member can become the target of a leadership transfer only if at most this many of its committed entries are unapplied. */
   readonly applyLagMax: number
-  /** For each follower node, how many of the groups led by this node are kept from quiescing. */
+  /** A leader keeps this many groups awake (not quiescent) for each follower node. */
   readonly awakeGroupsMin: number
 }
 

@@ -8,7 +8,7 @@ export interface Timing {
   readonly maxElectionMs: number
   /** Interval between heartbeats (`heartbeat-timeout`). */
   readonly heartbeatMs: number
-  /** How long a commit may wait to be piggybacked on an append, or 0 to announce it immediately (`myelin.raft.commit-notice-delay`). */
+  /** How long the leader waits for an append to carry a new commit index. 0 sends it immediately (`myelin.raft.commit-notice-delay`). */
   readonly commitNoticeMs: number
   /** Extra delay before the first election after startup (`initial-election-timeout`). */
   readonly initialElectionMs: number
@@ -18,11 +18,11 @@ export interface Timing {
   readonly proposalTimeoutMs: number
   /** How long a read waits for confirmation. */
   readonly readTimeoutMs: number
-  /** How long the leader waits for a transfer target to catch up, and then again for the transfer itself. */
+  /** Timeout for each phase of a leadership transfer: waiting for the target to catch up, and the transfer itself. */
   readonly transferTimeoutMs: number
   /** How long a joining member may go without making progress. */
   readonly catchUpTimeoutMs: number
-  /** How long shutdown waits for leadership transfers, and then again for pending proposals. */
+  /** Timeout for each phase of shutdown: transferring leadership, and waiting for pending proposals. */
   readonly closeTimeoutMs: number
   /** The process exits if a write takes longer than this, because the disk has probably failed. */
   readonly diskTimeoutMs: number

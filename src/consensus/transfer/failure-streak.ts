@@ -9,12 +9,12 @@ export interface FailureStreak {
   readonly bytes: number
 }
 
-/** Transfers resume where they were interrupted, so an interrupted attempt that has sent this many bytes ends the streak. */
+/** An interrupted attempt ends the streak if it sent this many bytes. That is real progress, because the next attempt resumes there. */
 const PROGRESS_BYTES = 256 * 1024 * 1024
-/** Attempts that fail at the same point can differ by this many bytes, because of the chunks in flight. */
+/** Tolerance for comparing where attempts failed. Their byte counts vary with the number of chunks in flight. */
 const IN_FLIGHT_BYTES = 64 * 1024 * 1024
 
-/** Returns the streak after an attempt that sent `bytes`, or undefined if it has ended. A "busy" rejection leaves it unchanged. */
+/** Updates the streak after an attempt that sent `bytes`. Returns undefined if the streak is over. "Busy" rejections do not count. */
 export function updateStreak(
   streak: FailureStreak | undefined,
   result: TransferResult,

@@ -2,9 +2,9 @@ import { crc32 } from 'node:zlib'
 import { TransferFailure } from './transfer-failure.js'
 
 /**
- * The frame types of a state transfer, stored in the first byte. The sender sends two `begin` frames (position, then manifest), the `chunk`
- * frames and `end`. The receiver responds with `have`, an `ack` for each chunk, and `installed`. Either side may send `refused` at any
- * time. Large payloads are split across `continuation` frames.
+ * The frame types of a state transfer, stored in the first byte of each frame. The sender sends two `begin` frames (position, then
+ * manifest), the `chunk` frames and `end`. The receiver responds with `have`, an `ack` for each chunk, and `installed`. Either side may
+ * send `refused` at any time. Large payloads are split across `continuation` frames.
  */
 export const FrameKind = {
   begin: 1,

@@ -66,7 +66,7 @@ export class StateReceiver {
     return this.options.frames.readBlob(first)
   }
 
-  /** Parses the sender's position, and replaces its member id with this node's. */
+  /** Parses the position sent by the peer, and sets `membership.self` to this node's member id. */
   #ownPosition(bytes: Buffer): GroupPosition {
     const position = JSON.parse(bytes.toString('utf8')) as GroupPosition
     const { membership } = position

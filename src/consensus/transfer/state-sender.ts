@@ -15,7 +15,7 @@ export interface StateSenderOptions {
   readonly onChunk: (bytes: number) => void
 }
 
-/** Runs the sending side of one state transfer. Sends the chunks that the peer is missing, with at most `windowChunks` unacknowledged. */
+/** Runs the sending side of one state transfer. It sends only missing chunks, and keeps at most `windowChunks` of them in flight. */
 export class StateSender {
   chunks = 0
   bytes = 0
@@ -23,7 +23,7 @@ export class StateSender {
   #installed = false
   #wake: () => void = () => {}
   #fail: (failure: TransferFailure) => void = () => {}
-  /** Rejects when the peer rejects the transfer or the incoming side of the stream fails. */
+  /** This promise rejects if the peer declines the transfer, or if reading from the stream fails. */
   readonly #failure: Promise<never>
 
   constructor(private readonly options: StateSenderOptions) {

@@ -13,7 +13,7 @@ export interface TransferLimits {
   /** Maximum number of concurrent outgoing and incoming transfers of large states. */
   readonly outMax: number
   readonly inMax: number
-  /** The same limits for small states. Each outgoing transfer holds a connection, and one state store iterator per kind of key. */
+  /** The same limits for small states. Each outgoing transfer holds a connection and a state store iterator for each key type. */
   readonly smallOutMax: number
   readonly smallInMax: number
   /** Maximum number of unacknowledged chunks (`axoniq.axonserver.replication.snapshot-flow-buffer`). */
@@ -130,16 +130,16 @@ export class StateTransfers {
   }
 
   /**
-   * Returns the slot pool from which a group must acquire a slot before opening its state. Small states have a separate pool, so they never
-   * wait for large states.
+   * Returns the pool of transfer slots. A group must acquire a slot before opening its state. Small states have a separate pool, so they
+   * never wait for large states.
    */
   slots(isSmall: boolean): TransferSlots {
     return this.#slots[isSmall ? 'small' : 'large']
   }
 
   /**
-   * Offers the state to the peer and sends the chunks that it is missing. Resolves when the peer has installed the state or the transfer
-   * has failed. Never rejects.
+   * Offers the state to the peer, and sends the chunks that the peer is missing. Resolves when the peer has installed the state or the
+   * transfer has failed. Never rejects.
    */
   async send(request: SendRequest): Promise<TransferResult> {
     const { header, source } = request
@@ -175,12 +175,12 @@ export class StateTransfers {
     }
   }
 
-  /** Logs that no state could be opened for a peer, suppressing repeats. */
+  /** Logs a failure to open a state for a peer. Repeated failures are logged only once. */
   logOfferFailure(group: number, peer: number, error: unknown): void {
     this.#offerFailures.refused(`${group} ${peer}`, { group, peer, reason: reasonOf(error) })
   }
 
-  /** Returns the lowest index among the group's outgoing transfers, if any. The receivers still need the log above that index. */
+  /** Returns the lowest index of any state that the group is currently sending. The receivers will need the log above that index. */
   pinnedIndex(group: number): Index | undefined {
     const indexes = [...this.#sources].filter(pin => pin.group === group).map(pin => pin.index)
     return indexes.length === 0 ? undefined : Math.min(...indexes)
@@ -282,7 +282,7 @@ export class StateTransfers {
 /** Part of the peer protocol: `isBusy` matches this text in rejections from other nodes, so it must not change. */
 const BUSY = 'groups at most at a time, or is being stopped'
 
-/** Returns whether either node had too many transfers. It checks the error text, because a peer's rejection contains nothing else. */
+/** Returns whether a transfer failed because either node was at its limit. Matches on text, because a peer sends no error code. */
 export function isBusy({ message }: { readonly message: string }): boolean {
   return message.endsWith(BUSY)
 }

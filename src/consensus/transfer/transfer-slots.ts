@@ -9,7 +9,7 @@ export class TransferSlots {
     return this.#waiting.size
   }
 
-  /** Acquires a slot. If none is free, returns false and calls `retry` after a release. `retry` must acquire the slot synchronously. */
+  /** Acquires a slot. If none is free, returns false and calls `retry` when one is released. `retry` must call `take` synchronously. */
   take(retry: () => void): boolean {
     if (this.free === 0) {
       this.#waiting.add(retry)

@@ -10,7 +10,7 @@ export interface FrameAssemblerOptions {
   readonly messageBytesMax: number
 }
 
-/** Payloads are copied if the frame's buffer exceeds their total size by this factor, so that the buffer can be garbage collected. */
+/** A payload view keeps its whole buffer alive. Payloads are copied if the buffer is more than this many times their total size. */
 const PINNED_FACTOR = 4
 
 /** Decodes the frames of one stream into messages, and reassembles messages that arrive in chunks. */
@@ -25,7 +25,7 @@ export class FrameAssembler {
     return this.#received
   }
 
-  /** Decodes the body of a message frame. Payloads are views into the frame, unless a view would retain too much unused memory. */
+  /** Decodes the body of a message frame. Payloads are views into the frame, or copies if views would retain too much memory. */
   messages(body: ByteReader, frame: Buffer): GroupMessage[] {
     const messages: GroupMessage[] = []
     while (body.remaining > 0) {

@@ -21,7 +21,7 @@ type Column = (typeof COLUMNS)[number]
 
 const ColumnKind = { zero: 0, constant: 1, values: 2 } as const
 
-/** Returns whether a message is a heartbeat or heartbeat response that uses only the column fields. Other messages become records. */
+/** Returns whether a message is a heartbeat or heartbeat response that fits in `COLUMNS`. Other messages use `writeRecord`. */
 export function isColumnarHeartbeat(message: Message): boolean {
   return (
     (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse) &&
@@ -60,7 +60,7 @@ export function readColumns(reader: ByteReader, type: MessageType, rowsMax: numb
     if (group > U32_MAX) reader.fail(`invalid group id ${group}`)
     rows.push({ group, message: new Message(type) })
   }
-  // Newer versions add their columns after the known ones, where they are ignored.
+  // Newer versions may append more columns. This version ignores them.
   const columns = Math.min(reader.varint(), COLUMNS.length)
   for (let i = 0; i < columns; i++) readColumn(reader, COLUMNS[i] as Column, rows)
   for (const { message } of rows) {

@@ -83,7 +83,7 @@ function maskOf(message: Message): number {
   return mask
 }
 
-/** Indexes are consecutive and terms never decrease, so each entry only needs its term delta. */
+/** Writes entries compactly. Indexes are consecutive, so only the first is stored. Terms never decrease, so they are stored as deltas. */
 function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   const first = entries[0] as Entry
   if (entries.length > ENTRIES_MAX)

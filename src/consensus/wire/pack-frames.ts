@@ -16,8 +16,8 @@ const RECORD_HEAD_BYTES = 4096
 const COLUMN_ROW_BYTES = 48
 
 /**
- * Packs messages into frames of at most `FRAME_BYTES_MAX`, as many per frame as fit. Heartbeats are encoded as columns, and a message
- * larger than a frame is split into chunks, one per frame. Frames are generated lazily, in message order.
+ * Packs messages into as few frames as possible, each at most `FRAME_BYTES_MAX` long. Heartbeats are encoded as columns. A message that
+ * does not fit in one frame is split into chunks, one per frame. Frames are generated lazily, in message order.
  */
 export function* packFrames(messages: readonly GroupMessage[]): Generator<Buffer> {
   let from = 0
@@ -34,7 +34,7 @@ export function* packFrames(messages: readonly GroupMessage[]): Generator<Buffer
   }
 }
 
-/** Returns the exclusive end index of the messages that fit in the frame starting at `from`. */
+/** Returns the end index (exclusive) of the longest run of messages that starts at `from` and fits in one frame. */
 function endOfFrame(messages: readonly GroupMessage[], from: number): number {
   let bytes = CHUNK_HEAD_BYTES
   let to = from

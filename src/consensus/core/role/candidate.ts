@@ -5,7 +5,7 @@ import type { Raft, StepError } from '../raft.js'
 import { Role } from '../types.js'
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js'
 
-/** Handles a message as a candidate or pre-candidate (Raft §5.2). A message from the leader of this term makes this node its follower. */
+/** Handles a message as a candidate or pre-candidate (Raft §5.2). If the sender is this term's leader, this node becomes a follower. */
 export function stepCandidate(raft: Raft, message: Message): StepError | undefined {
   const awaited = raft.role === Role.preCandidate ? MessageType.preVoteResponse : MessageType.voteResponse
   switch (message.type) {

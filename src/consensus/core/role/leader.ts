@@ -158,7 +158,7 @@ function resumeAfterAcknowledge(raft: Raft, from: number, index: number): void {
   if (progress.state === ProgressState.probe) progress.becomeReplicate()
   else if (progress.state === ProgressState.replicate) progress.inflights.freeTo(index)
   else if (progress.match + 1 >= raft.log.firstIndex) {
-    // The peer can catch up from the log now, even if it is still behind the pending snapshot.
+    // The peer can now catch up from the log, even if it has not reached the index of the pending snapshot.
     raft.trace.debug(
       () =>
         `${raft.hex} recovered from needing snapshot, resumed sending replication messages to ${from.toString(16)} [${progress}]`

@@ -35,7 +35,7 @@ export function handleTransfer(raft: Raft, target: MemberId, progress: Progress)
   }
 }
 
-/** Aborts any transfer to a different target. Returns false if a transfer to this target is in progress; its timeout is not reset. */
+/** Aborts any transfer to another node. If a transfer to `target` is already in progress, returns false and keeps its deadline. */
 function abortPreviousTransfer(raft: Raft, target: MemberId): boolean {
   const previous = raft.leadTransferee
   if (previous === NONE) return true

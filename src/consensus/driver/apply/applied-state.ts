@@ -30,7 +30,7 @@ export interface AppliedStateDeps {
   readonly configured: (before: Membership, index: Index) => void
 }
 
-/** Records the effects of each applied entry: advances the replica's position, membership and digests, and resolves waiting callers. */
+/** Updates the replica's position, membership and digests after each applied entry, and resolves the callers that wait for the entry. */
 export class AppliedState {
   #seenIndex: Index = 0
   #movedMs = 0
@@ -43,7 +43,7 @@ export class AppliedState {
     return this.deps.replica.applied.index
   }
 
-  /** How long the applied index has not advanced although committed entries are waiting. */
+  /** How long committed entries have been waiting without the applied index advancing. */
   get idleMs(): number {
     return this.#checkedMs - this.#movedMs
   }
@@ -92,12 +92,12 @@ export class AppliedState {
     configured(before, entry.index)
   }
 
-  /** Passes a configuration entry to the core only. An installed state already covers the entry, but the core may still need it. */
+  /** Applies a configuration entry to the core only. The installed state already includes the change, but the core may not have it. */
   passConfiguration(entry: Entry): void {
     this.deps.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
   }
 
-  /** Moves the replica to the position of a state received from another node. Entries that the state covers are not applied again. */
+  /** Advances the replica to the position of a state received from another node. Entries up to that position are not applied again. */
   installed(position: GroupPosition): void {
     const { replica, machine } = this.deps
     const { index, term, membership, stateDigest } = position
@@ -124,8 +124,8 @@ export class AppliedState {
 }
 
 /**
- * Switches the state machine to the membership's feature version. The version changes through a log entry, so all members switch at the
- * same index. Throws `GroupFailedError` if this build does not support it.
+ * Switches the state machine to the feature version in the membership. Version changes are log entries, so all members switch at the same
+ * index. Throws `GroupFailedError` if this build does not support the version.
  */
 export function applyFeatureVersion(
   machine: Pick<StateMachine, 'featureVersionMax' | 'useFeatureVersion'>,

@@ -9,13 +9,13 @@ export interface ApplierDeps {
     'index' | 'configure' | 'passConfiguration' | 'entryApplied' | 'batchApplied' | 'applyFailed'
   >
   readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endBatch' | 'needsDurableCommit'>
-  /** Returns undefined if the durable commit index covers `index`. Otherwise returns a promise, after which the caller should retry. */
+  /** Persists the commit index. Returns undefined if `index` is already durably committed, or else a promise to await before retrying. */
   readonly persistCommit: (index: Index) => Promise<void> | undefined
   readonly loop: Pick<GroupScheduler, 'wakeApply'>
   readonly now: () => number
 }
 
-/** Number of steps between deadline checks. */
+/** Number of iterations of the apply loop between deadline checks. */
 const CHECK_EVERY = 16
 
 /** Applies committed entries in order, exactly once. It runs synchronously unless it has to wait for the state machine or an fsync. */

@@ -10,8 +10,8 @@ export interface IndexedDigest extends StateDigestValue {
  * A running checksum over the effects of the applied entries (`StateMachine.stateDigest`). Identical logs produce identical values, unless
  * `apply` is nondeterministic or a replica's state is corrupt.
  *
- * If a replica's checkpoint was written by an older release and has no digest, the checksum starts at that checkpoint and cannot be
- * compared with the leader's. The replica then adopts the leader's value once, so members need no log entry to agree on a starting index.
+ * Checkpoints from older releases have no digest. A replica that starts from one cannot compare its checksum with the leader's, so it
+ * adopts the leader's value once. This way, members agree on a starting index without needing a log entry.
  */
 export class StateDigest {
   /** The index at which a mismatch with the leader was first detected. Undefined if the last comparison matched, or none was made. */
@@ -54,10 +54,10 @@ export class StateDigest {
     this.#compare(expected)
   }
 
-  /** Compares with the leader's digest, either now or once its index is applied. A digest for an earlier index is ignored. */
+  /** Compares the leader's digest with this replica's once its index is applied. Ignores a digest whose index has already been passed. */
   expect(leaderDigest: IndexedDigest): void {
     if (leaderDigest.index === this.#index) this.#compare(leaderDigest)
-    // Keep the pending digest. If each newer digest replaced it, a lagging replica would never reach the index to compare at.
+    // Keep the first pending digest. If newer digests replaced it, a lagging replica would never catch up and make a comparison.
     else if (leaderDigest.index > this.#index) this.#expected ??= leaderDigest
   }
 

@@ -50,8 +50,8 @@ export interface GroupEvents {
 export type GroupComponents = Readonly<ReturnType<typeof createComponents>>
 
 /**
- * Creates the components of a group and wires them together. A component only depends on those created before it; the callbacks defined
- * here are the only back references.
+ * Creates the components of a group and wires them together. A component depends only on those created before it. To reach a later
+ * component, it uses a callback that is defined here.
  */
 export function createComponents(
   { id, machine, initialState }: GroupOptions,
@@ -125,7 +125,7 @@ export function createComponents(
   const reads = new ReadBarriers(id, limits.readsMax, random)
   const reader = new Reader({ replica, reads, peers, timing, ticks, now })
 
-  // The components through which an entry passes, in reverse order.
+  // The components that process an entry, created from the last stage to the first.
   const state = new AppliedState({
     replica,
     machine,

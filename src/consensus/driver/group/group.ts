@@ -5,8 +5,8 @@ import type { SharedResources } from '../shared.js'
 import { createComponents, type GroupComponents, type GroupOptions } from './components.js'
 
 /**
- * One replication group on this node. It dispatches the events that affect several of its components (`components.ts`): ticks, leader and
- * membership changes, installed states and shutdown. Components never refer to the group, and entries bypass it (`stepper.ts`).
+ * One replication group on this node. It dispatches events to its components (`components.ts`): ticks, leader and membership changes,
+ * installed states and shutdown. Components never refer back to the group. Log entries flow through `stepper.ts` instead.
  */
 export class Group {
   readonly id: number
@@ -69,7 +69,7 @@ export class Group {
     metadataProposer.proposeFeatureVersion()
     metadataProposer.proposeDiskIdentities()
     if (better !== undefined) leadership.startTransfer(better)
-    // A leader that is low on disk space would reject every append, even though other members may have free space.
+    // A leader that is low on disk space would reject every append, so let another member lead. That member may have free space.
     else if (this.#machine.cannotWrite === true) leadership.transferIfQuorumRemains()
   }
 

@@ -39,7 +39,7 @@ export interface ReplicaDeps {
  */
 export class Replica {
   readonly core: RaftCore
-  /** The last applied entry. Only `AppliedState` updates it, keeping `membership` and `stateDigest` at the same index. */
+  /** The last applied entry. Only `AppliedState` updates it, always together with `membership` and `stateDigest`. */
   applied: LogHead
   membership: Membership
   readonly stateDigest: StateDigest
@@ -197,7 +197,7 @@ export class Replica {
     if (this.failure === undefined) this.deps.failed(failure)
   }
 
-  /** A mismatch is logged but does not stop the replica, because two members cannot determine which of them is wrong. */
+  /** Logs a digest mismatch. The replica keeps running, because a comparison of two members cannot show which one is wrong. */
   #stateCompared(index: Index, isEqual: boolean): void {
     const { metrics, logger } = this.deps
     metrics.digestComparisons++

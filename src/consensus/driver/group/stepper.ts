@@ -35,7 +35,7 @@ export interface StepperDeps {
 
 /** Drives the core of one group: feeds it ticks, messages, proposals and reads, and dispatches the resulting `Ready`. */
 export class Stepper implements StepTask {
-  /** Remaining ticks to withhold from the core while it has no leader (`initial-election-timeout`). */
+  /** While the group has no leader, this many more ticks are skipped to delay the first election (`initial-election-timeout`). */
   #idleTicks: number
   #isHeld = false
 
@@ -43,7 +43,7 @@ export class Stepper implements StepTask {
     this.#idleTicks = Math.ceil(deps.timing.initialElectionMs / deps.ticks.tickMs)
   }
 
-  /** Runs one step, until the deadline `untilMs` at most. Returns true if messages remain in the inbox. */
+  /** Runs one step, stopping early at the deadline `untilMs`. Returns true if messages remain in the inbox. */
   step(untilMs: number): boolean {
     const { replica } = this.deps
     if (replica.failure !== undefined || this.#isHeld) return false
@@ -99,7 +99,7 @@ export class Stepper implements StepTask {
   #tickCore(core: RaftCore): void {
     const { raft } = core
     core.tick()
-    // A voter campaigns when its leader goes silent. A non-voter cannot, so it must forget the leader or it would wait forever.
+    // A voter campaigns when its leader goes silent. A non-voter cannot campaign, so it forgets the leader instead of waiting forever.
     const isSilent = raft.electionElapsed >= this.deps.ticks.electionTicksMax
     if (isSilent && !raft.isPromotable && this.deps.replica.hasLeader) core.forgetLeader()
   }

@@ -32,18 +32,18 @@ export interface ForkGuardDeps {
 }
 
 /**
- * Keeps messages from a forked history away from the core. Raft assumes that members never lose durable state. Restoring a node from a cold
- * backup or a VM snapshot violates that assumption, and the core would then overwrite or skip committed entries
- * (docs/adr/0027-history-identity.md). Raft guarantees every condition checked here, so a check only fails after a rollback.
+ * Intercepts messages from a forked history before they reach the core. Raft assumes that members never lose durable state. Restoring a
+ * node from a cold backup or a VM snapshot violates that assumption, and the core would then overwrite or skip committed entries
+ * (docs/adr/0027-history-identity.md). Raft guarantees every condition checked here, so a check can fail only after such a rollback.
  */
 export class ForkGuard {
   #blockedElection: Fork | undefined
-  /** The forked members that this leader has already logged an error about. */
+  /** The forked members that have already been reported in this leader's server log. */
   readonly #logged = new Set<MemberId>()
 
   constructor(private readonly deps: ForkGuardDeps) {}
 
-  /** The fork, if any, that has prevented this member and a peer from voting for each other since the group last had a leader. */
+  /** Set if a fork prevents this member and a peer from voting for each other. Cleared when the group has a leader again. */
   get blockedElection(): Fork | undefined {
     return this.#blockedElection
   }
@@ -52,9 +52,7 @@ export class ForkGuard {
     if (this.deps.replica.hasLeader) this.#blockedElection = undefined
   }
 
-  /**
-   * Checks a peer's message, and returns true if the core must not see it. Stops the replica if its history conflicts with the leader's.
-   */
+  /** Returns true if a peer's message must be withheld from the core. Stops the replica if its history conflicts with the leader's. */
   intercept(message: Message): boolean {
     const isCurrent = message.term >= this.deps.replica.core.raft.term
     switch (message.type) {
@@ -77,7 +75,7 @@ export class ForkGuard {
     }
   }
 
-  /** Returns whether the state that a leader offers at this position comes from a different history than this replica's. */
+  /** Returns whether a state offered by the leader conflicts with this replica's history. `position` describes the offered state. */
   contradictsState(position: GroupPosition): boolean {
     const { index, term, digest, terms = [], recentDigests = [] } = position
     const { committed } = this.deps.replica.core.raft.log
@@ -95,8 +93,8 @@ export class ForkGuard {
   }
 
   /**
-   * Stops the replica because the leader has a different history. Does nothing until the replica has applied all its committed entries, so
-   * that its state reflects its whole history. The leader keeps resending its messages meanwhile.
+   * Stops the replica because the leader has a different history. The call has no effect while committed entries remain unapplied, because
+   * the stopped replica's state must reflect its whole history. The leader keeps resending its messages, so the call is repeated.
    */
   stop(leader: MemberId, head: LogHead): void {
     const { replica } = this.deps
@@ -104,7 +102,7 @@ export class ForkGuard {
       replica.failOnFork(this.#fork('diverged', leader, head))
   }
 
-  /** Needed because the core compares only terms, and does not check entries at or below its commit index at all. */
+  /** Checks an append for a fork. The core cannot: it compares only terms, and ignores entries at or below its commit index. */
   #interceptAppend(append: Message): boolean {
     const { from, term, index, logTerm, entries, commit } = append
     if (!this.#contradicts(index, logTerm, readLogDigest(append)) && !this.#contradictsEntries(append))
@@ -129,7 +127,7 @@ export class ForkGuard {
     return false
   }
 
-  /** If a member has committed beyond an append, it acknowledges its commit index instead. The leader checks that it has that entry. */
+  /** A member responds to an outdated append with its own commit index. The leader checks that its log has the same entry there. */
   #interceptAcknowledgement(response: Message): boolean {
     const { replica, sender, peers, logger } = this.deps
     const { from, term, index, logTerm, reject } = response
@@ -149,8 +147,8 @@ export class ForkGuard {
   }
 
   /**
-   * Checks that this member still has an entry that it has acknowledged, such as the entry at a heartbeat's commit index. The leader
-   * assumes that the member has stored this entry, and would never resend it.
+   * Checks that this member has not lost an entry that it acknowledged earlier, such as the entry at a heartbeat's commit index. The leader
+   * would never resend such an entry.
    */
   #interceptRollback(message: Message, index: Index, term: Term | undefined): boolean {
     const { replica } = this.deps
@@ -185,8 +183,9 @@ export class ForkGuard {
   }
 
   /**
-   * Returns whether this log conflicts with a peer's entry that is committed or in the current leader's log. That entry may replace only an
-   * uncommitted entry from another term (Raft §5.4). If the index and term are equal, the logs must be identical up to there (§5.3).
+   * Returns whether this log conflicts with a peer's entry. The peer's entry must be committed, or be in the current leader's log. It may
+   * replace a local entry only if the local entry is uncommitted and from another term (Raft §5.4). If both entries have the same term, the
+   * logs must be identical up to that index (§5.3).
    */
   #contradicts(index: Index, term: Term | undefined, digest: number | undefined): boolean {
     const { replica } = this.deps

@@ -2,9 +2,9 @@ import { crc32 } from 'node:zlib'
 import type { Entry, Index, Term } from '../../core/index.js'
 import type { GroupPosition, TermStart } from '../../ports.js'
 
-/** Number of recent terms whose first entries are remembered after log compaction. */
+/** The first entries of a term are remembered after log compaction, for up to this many recent terms. */
 export const TERMS_MAX = 16
-/** Digests retained per term. The first few entries (the leader's empty entry, metadata updates) may be equal in different histories. */
+/** Digests retained per term. One is not enough: a term starts with an empty entry and metadata updates, which forks can share. */
 const DIGESTS_PER_TERM = 4
 const TERM_START_FIELDS = 2
 
@@ -15,26 +15,26 @@ export function nextDigest(digest: number, { term, data }: Entry): number {
   return data.length === 0 ? seed : crc32(data, seed)
 }
 
-/** Returns the term of an entry at or below a position, or undefined if the entry predates the terms that the position records. */
+/** Returns the term of the entry at `index`, according to a position's list of terms. Returns undefined if the entry is too old. */
 export function findTerm({ terms = [] }: Pick<GroupPosition, 'terms'>, index: Index): Term | undefined {
   return terms.findLast(([, first]) => first <= index)?.[0]
 }
 
 /**
- * The identity of a replica's log: a CRC-32 chain with one digest per retained entry, plus the start of each recent term. Raft identifies
- * an entry by its index and term, but that pair can be reused after a disk is rolled back (docs/adr/0027-history-identity.md).
+ * Identifies the contents of a replica's log. It holds a CRC-32 chain with one digest per retained entry, and the start of each recent
+ * term. Raft identifies an entry by its index and term, but a disk rollback can reuse that pair (docs/adr/0027-history-identity.md).
  */
 export class History {
-  /** Stored as signed integers, which V8 does not box. Empty if the group has no digest chain because its checkpoint has no digest. */
+  /** The digests, as signed integers so that V8 does not box them. Empty if the group started from a checkpoint without a digest. */
   #digests: number[] = []
   /** The index of `#digests[0]`. */
   #first: Index = 0
   #lastIndex: Index = 0
   #lastTerm: Term = 0
-  /** The terms of the applied entries. The array is shared with positions, so it is replaced instead of modified. */
+  /** The terms of the applied entries. `GroupPosition` objects share this array, so it is replaced instead of modified. */
   #terms: readonly TermStart[] = []
 
-  /** `recentMax` is the number of digests preceding the last applied entry that are retained and stored in checkpoints. */
+  /** In addition to the last applied entry's digest, the `recentMax` digests before it are retained and stored in checkpoints. */
   constructor(
     position: GroupPosition,
     private readonly recentMax = 0
@@ -105,7 +105,7 @@ export class History {
     return start?.[TERM_START_FIELDS + index - start[1]]
   }
 
-  /** Returns the last index of a term whose digest is retained after compaction, or undefined if no entry of the term is applied yet. */
+  /** Returns the highest index in `term` for which a digest survives compaction, or undefined if no entry of `term` is applied yet. */
   lastRememberedIn(term: Term): Index | undefined {
     const first = this.#terms.findLast(([other]) => other === term)?.[1]
     return first === undefined ? undefined : Math.min(first + DIGESTS_PER_TERM - 1, this.#lastIndex)

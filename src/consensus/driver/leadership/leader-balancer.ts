@@ -7,7 +7,7 @@ import type { PreferredLeader } from './preferred-leader.js'
 
 /** Number of groups that a node may lead beyond its fair share. With a lower limit, leadership would move back and forth. */
 const EXCESS_MAX = 2
-/** The fraction of its excess groups whose leadership a node transfers per check. At least one group is always transferred. */
+/** On each check, a node transfers this fraction of the groups that it leads beyond its fair share, and at least one. */
 const EXCESS_FRACTION = 1 / 4
 
 export interface BalancedGroup {
@@ -23,8 +23,8 @@ interface Transfer {
 }
 
 /**
- * Balances leadership across the nodes: a node that leads too many groups transfers some to the nodes that lead the fewest. It moves only a
- * fraction at a time, because other nodes rebalance concurrently and each node sees only its own groups.
+ * Balances leadership across the nodes. A node that leads too many groups hands some of them to the nodes that lead the fewest. It moves
+ * only a few at a time, because other nodes rebalance concurrently and each node sees only its own groups.
  */
 export class LeaderBalancer {
   #nextMs = 0
@@ -60,8 +60,8 @@ export class LeaderBalancer {
 }
 
 /**
- * Returns the possible transfers for a group. A target must be an active voter that has a working disk and is not far behind. Its priority
- * must be at least as high as this node's, or it would transfer leadership straight back.
+ * Returns the possible leadership transfers for a group. A target must be an active voter, have a working disk, and not be far behind. A
+ * target with a lower priority than this node is excluded, because it would transfer leadership straight back.
  */
 function findTransfers(group: BalancedGroup, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica

@@ -141,8 +141,8 @@ export class Leadership {
   }
 
   /**
-   * Waits until the target is ready to take over. The core ignores a target that has not responded since the last quorum check, and a new
-   * leader with a large apply backlog could not serve clients at first.
+   * Waits until the target is ready to take over. It must have responded since the last quorum check, or the core ignores the transfer. It
+   * must also have a small apply backlog, or it could not serve clients right after taking over.
    */
   async #awaitReadiness(target: MemberId): Promise<void> {
     const { replica, peers, limits, timing } = this.deps

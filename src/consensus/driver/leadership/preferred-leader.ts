@@ -11,8 +11,8 @@ export interface PreferredLeaderDeps {
 }
 
 /**
- * Moves leadership to a higher-priority member once that member has kept up with the log for `preferAfterMs`. A cooldown applies after
- * recent leader changes, because a flapping member would otherwise take over every time it came back.
+ * Moves leadership to a higher-priority member once that member has kept up with the log for `preferAfterMs`. Each leader change is
+ * followed by a cooldown. Otherwise a flapping member would take over every time it came back.
  */
 export class PreferredLeader {
   #candidate: string | undefined
@@ -24,7 +24,7 @@ export class PreferredLeader {
 
   constructor(private readonly deps: PreferredLeaderDeps) {}
 
-  /** Returns the node that should take over leadership now, if any. Call it periodically on followers too, to track leader changes. */
+  /** Returns the node that should take over leadership now, if any. Followers must also call this periodically, to track the leader. */
   find(nowMs: number): string | undefined {
     const { replica, timing } = this.deps
     this.#noteLeader(replica.core.raft.leader, nowMs)
@@ -54,7 +54,7 @@ export class PreferredLeader {
     this.#ledSinceMs = nowMs
   }
 
-  /** Under load no follower has the latest entry, so a member is caught up once it has reached the previous check's commit index. */
+  /** A member counts as caught up if it has the entries committed at the previous check. Under load, none has the very latest entry. */
   #betterMember(committedBefore: Index): string | undefined {
     const { replica, peers } = this.deps
     const { tracker } = replica.core.raft

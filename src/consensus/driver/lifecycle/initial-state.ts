@@ -33,9 +33,9 @@ export interface InitialState {
   readonly hardState: HardState
   /** For a new group: the configuration entries that add its initial members. They are not in the log yet. */
   readonly bootstrapEntries: readonly Entry[]
-  /** The entries above the position, if they all fit in the cache. Their cache space stays reserved until the group starts. */
+  /** The entries after `position`, if they all fit in the cache. Their cache space stays reserved until the group starts. */
   readonly cachedEntries: readonly Entry[]
-  /** The configuration entries in the log above the position. */
+  /** The configuration entries that follow `position` in the log. */
   readonly confEntries: readonly Entry[]
   /** The history of the entire log. */
   readonly history: History
@@ -84,8 +84,8 @@ export async function loadInitialState(
 }
 
 /**
- * Starts a digest chain if the log has none, because it is empty or its checkpoint is from release 0.1.0 or was rebuilt from event files.
- * Starting mid-log is only safe in a single-member group, because other members could choose a different starting point.
+ * Starts a digest chain if the position has no digest. This happens with an empty log, a checkpoint from release 0.1.0, or a checkpoint
+ * rebuilt from event files. Only a single-member group may start a chain mid-log, because several members could pick different indexes.
  */
 function withDigest(position: GroupPosition): GroupPosition {
   const { index, digest, membership } = position
@@ -123,7 +123,7 @@ function newGroup(
   }
 }
 
-/** If the log still starts with the bootstrap entries, the configuration starts out empty and is rebuilt by applying them. */
+/** Returns the membership at a position. If the bootstrap entries are still to be replayed, the configuration starts out empty. */
 function membershipAt(
   { index, membership }: GroupPosition,
   confEntries: readonly Entry[],
@@ -134,7 +134,7 @@ function membershipAt(
   return { self, conf: EMPTY_CONF_STATE, members: membership?.members ?? [] }
 }
 
-/** A member that has lost votes or acknowledged entries must not vote, or the group could lose committed entries. */
+/** Throws if this member has lost its vote or entries that it acknowledged. If it voted again, committed entries could be lost. */
 function checkNothingLost(
   group: number,
   position: GroupPosition,

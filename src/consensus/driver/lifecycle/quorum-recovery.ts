@@ -19,8 +19,8 @@ import { type InitialStateDeps, loadInitialState } from './initial-state.js'
 
 /**
  * Recovers from permanent quorum loss by making this node the group's only member, like etcd's `--force-new-cluster`. Must run before the
- * group starts. It appends entries that remove all other members, and marks the whole log as committed. Entries that only the other members
- * had are lost. The ids of the removed members can never be used again. `excluded` bans further ids, even if this log never had them.
+ * group starts. It appends entries that remove all other members, and marks the whole log as committed. Entries that never reached this
+ * node are lost. The ids of the removed members are permanently banned. So are the ids in `excluded`, which need not appear in this log.
  */
 export async function forceSingleMember(
   { group, position, excluded }: { group: number; position: GroupPosition; excluded: readonly MemberId[] },
@@ -38,7 +38,7 @@ export async function forceSingleMember(
   const tables = changes.flatMap(({ context: bytes }) => decodeTable(bytes) ?? [])
   const { self } = membership
   const known = tables.at(-1)?.members ?? membership.members
-  // If this member took over the state of an earlier member on this node, it may not be in the membership yet.
+  // This member may be missing from the membership, if it inherited its state from an earlier member on the same node.
   const own: Member = { id: self, node: deps.node, role: 'PRIMARY', priority: 0 }
   const members = known.some(({ id }) => id === self) ? known : [...known, own]
   const removed = [...(tables.at(-1)?.removed ?? membership.removed ?? []), ...excluded]
@@ -55,7 +55,7 @@ export async function forceSingleMember(
   await log.append([{ group, entries, hardState: { term, vote: 0, commit: last + entries.length } }])
 }
 
-/** Returns single-member changes, which need no joint consensus. An undefined step means leaving the current joint configuration. */
+/** Returns the steps that remove the other members one at a time, without joint consensus. `undefined` stands for `LEAVE_JOINT`. */
 function stepsToSingleMember(conf: ConfState, self: MemberId): (ConfChangeStep | undefined)[] {
   const isJoint = conf.outgoing.length > 0
   const others = new Set([...conf.voters, ...conf.learners, ...conf.learnersNext].filter(id => id !== self))

@@ -7,8 +7,8 @@ const READ_BYTES = 4 * 1024 * 1024
 const NO_DATA = Buffer.alloc(0)
 
 /**
- * Gives access to the log at startup, before a group runs. State machines use it to compare their files with the log, and to restore
- * entries that are missing from its end.
+ * Gives access to the log at startup, before a group runs. A state machine uses it to compare its own files with the log, and to restore
+ * entries that were lost from the end of the log.
  */
 export class RecoveredLog {
   constructor(
@@ -48,8 +48,8 @@ export class RecoveredLog {
   }
 
   /**
-   * Returns whether the group at this position has no other members, in which case no other node relies on lost log entries. A group
-   * without entries is assumed to be single-member if all groups running on this node are.
+   * Returns whether this node is the group's only member at this position. If so, no other node relies on its log entries. A group without
+   * entries has no membership yet. It counts as single-member if every running group on this node has a single member.
    */
   isSingleMember({ index, membership }: GroupPosition): boolean {
     if (membership !== undefined) return hasOneMember(membership)
@@ -65,7 +65,7 @@ export class RecoveredLog {
     return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
   }
 
-  /** Allows a group id to be used again after this process has removed its log, as happens when the node moves to another cluster. */
+  /** Allows the id of a removed group to be used again in this process. This is needed when the node moves to another cluster. */
   reuse(group: number): Promise<void> {
     return this.log.recreateGroup(group)
   }
@@ -76,8 +76,8 @@ export class RecoveredLog {
   }
 
   /**
-   * Persists `index` as committed, because the state machine's files show that it was applied. The stored commit index may be lower, and a
-   * leader with a forked history could overwrite the entries in between. A full disk is ignored, because it must not prevent startup.
+   * Raises the stored commit index to `index`, which the state machine's files show to be applied. Otherwise a leader with a forked history
+   * could overwrite applied entries. Errors from a full disk are ignored, because they must not prevent startup.
    */
   async markCommitted(group: number, index: Index): Promise<void> {
     const stored = this.log.hardState(group)

@@ -26,8 +26,8 @@ export interface ShutdownDeps {
 }
 
 /**
- * Transfers leadership of all groups concurrently, waiting at most `closeTimeoutMs`. Proposals wait meanwhile, and are then rejected with
- * the new leader's name.
+ * Transfers leadership of all groups concurrently, waiting at most `closeTimeoutMs`. Proposals are held during the transfer. They are then
+ * rejected with an error that names the new leader.
  */
 export async function transferAllLeaderships(
   groups: readonly ClosingGroup[],
@@ -54,8 +54,8 @@ export async function drainAndCloseGroups(
 }
 
 /**
- * Waits up to `closeTimeoutMs` for pending work. A member that commits by itself keeps waiting unless its disk is full, because no other
- * node can finish its work. A member that depends on an active backup gives up at the timeout, because the backup may never return.
+ * Waits up to `closeTimeoutMs` for pending work. A member that can commit alone waits indefinitely, because no other node can finish its
+ * work. It still gives up at the timeout if its disk is full, or if commits need an active backup, which may never return.
  */
 async function drain(group: ClosingGroup, { writer, timing }: ShutdownDeps): Promise<void> {
   const { replica, pending, gate } = group.components

@@ -31,9 +31,11 @@ export interface StartingGroup {
 /**
  * Starts a group, and resolves once all entries known to be committed are applied.
  *
- * A sole voter campaigns first, because committing an entry in its own term commits all earlier entries. If that commit depends on active
- * backups, startup does not wait for it: the backups may need a state transfer, which this node can only send after startup. If the group
- * has other voters to serve clients, a full disk does not delay startup. With `needsDurableCommit`, the log is still replayed first.
+ * A sole voter campaigns first, because committing an entry in its own term commits all earlier entries. Startup does not wait for that
+ * commit if it requires active backups. They may need a state transfer, which this node can only send after startup.
+ *
+ * A full disk does not delay startup if other voters can serve clients. A state machine with `needsDurableCommit` is an exception: it
+ * always replays the log first.
  */
 export function startGroup(
   group: StartingGroup,
@@ -53,12 +55,12 @@ export function startGroup(
   return new Promise((resolve, reject) => {
     let hasCampaigned = false
     const check = () => {
-      // The node must still start, to report the fork and serve its other groups.
+      // Resolve despite the fork. The node must start so that it can report the fork and serve its other groups.
       if (replica.fork !== undefined) return finish(resolve)
       if (replica.failure !== undefined) return finish(() => reject(replica.failure))
       const wouldRollBack = needsDurableCommit && replica.applied.index < committed
       if (!isAlone() && group.isStuck && !wouldRollBack) return finish(resolve)
-      // Check the core's applied index too, because it does not campaign while it has an unapplied configuration change.
+      // Check the core's applied index too. The core does not campaign until it has applied all committed configuration changes.
       if (replica.applied.index < committed || raft.log.applied < committed) return
       if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {
         hasCampaigned = true

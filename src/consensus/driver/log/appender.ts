@@ -56,8 +56,8 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * Handles a storage append request. A change to the commit index alone is not written, because the next write includes the full hard
-   * state. Even if the request needs no write, its responses still wait for the earlier writes that they depend on.
+   * Handles a storage append request. If only the commit index has changed, nothing is written, because the next write includes the full
+   * hard state. The request's responses must still wait for any earlier write that they depend on.
    */
   store(append: Message): void {
     const { replica, writer, view, disks, stateSender, inbox } = this.deps
@@ -86,8 +86,9 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * Persists the commit index. Returns undefined if the durable commit index already covers `index`. Otherwise the promise resolves after
-   * the group's next successful write, or when the group stops, and the caller should check again. On a full disk, it waits for free space.
+   * Persists the commit index. Returns undefined if the durable commit index is already at least `index`. Otherwise returns a promise, and
+   * the caller must check again when it resolves. It resolves after the group's next successful write, or when the group stops. On a full
+   * disk, it stays pending until space is freed.
    */
   persistCommit(index: Index): Promise<void> | undefined {
     if (index <= this.#durableCommit) return undefined
@@ -101,7 +102,8 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * Queues entries to apply. A follower completes its write first, because the leader waits for the write, and few callers for the apply.
+   * Queues entries to apply. A follower finishes its current write first, because the leader is waiting for that write. Applying is less
+   * urgent, since few callers wait for it on a follower.
    */
   applyAfterWrite(batch: Message): void {
     const { replica, applier } = this.deps

@@ -3,8 +3,8 @@ import type { Replica } from '../group/replica.js'
 type Waiter = Pick<Replica, 'wake'>
 
 /**
- * The groups whose proposals did not all fit in the current log batch. Groups with no proposal in the current batch go first in the next
- * batch, so that a busy group cannot starve the others.
+ * Tracks the groups that have proposals left over because the current log batch is full. A group that got nothing into this batch goes
+ * first in the next one, so that a busy group cannot starve the others.
  */
 export class BatchWaiters {
   readonly #unserved = new Set<Waiter>()

@@ -13,8 +13,8 @@ export interface DiskWatchdogDeps {
 }
 
 /**
- * Detects a stalled or full disk, so that leadership can move to members that form a quorum without this node. Exits the process if a write
- * takes longer than `diskTimeoutMs`.
+ * Detects a stalled or full disk. Leadership can then be transferred, provided that the other members form a quorum. Exits the process if a
+ * write takes longer than `diskTimeoutMs`.
  */
 export class DiskWatchdog {
   #nextMs = 0
@@ -23,7 +23,7 @@ export class DiskWatchdog {
 
   constructor(private readonly deps: DiskWatchdogDeps) {}
 
-  /** Whether a write has been pending for more than two minimum election timeouts, or the disk is full. */
+  /** Whether the disk is full, or a write has been pending for more than twice the minimum election timeout. */
   get isStalled(): boolean {
     const { writer, timing } = this.deps
     return writer.writingMs > 2 * timing.minElectionMs || writer.refusal !== undefined

@@ -4,8 +4,8 @@ const ENTRIES_MAX = 16
 const NO_DATA = Buffer.alloc(0)
 
 /**
- * The empty entries at the end of a log. Each new leader appends an empty entry. They stay in memory after compaction, so that a member
- * that has missed only elections can catch up from the log. Otherwise a restart would trigger a state transfer for every idle group.
+ * The empty entries at the end of a log, one from each new leader. These entries stay in memory after compaction, so that a member can
+ * catch up from the log if it has missed only elections. Otherwise a restart would trigger a state transfer for every idle group.
  */
 export class EmptySuffix {
   /** The term of the entry at `#before`, followed by the terms of the empty entries. */

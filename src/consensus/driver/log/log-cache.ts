@@ -21,7 +21,7 @@ export interface CachedLog {
 
 /** Chunks loaded from disk may use up to a quarter of the cache. */
 const LOADED_SHARE = 4
-/** Starting groups may cache the entries they are about to apply until the cache is half full. */
+/** During startup, groups may preload the entries that they are about to apply. Preloading stops when the cache is half full. */
 const STARTING_SHARE = 2
 
 /** Limits the memory used by log entries, and the number of concurrent log reads, across all groups of the process. */
@@ -31,7 +31,7 @@ export class LogCache {
   #tailBytes = 0
   #chunkBytes = 0
   #startingBytes = 0
-  /** Bytes reserved for each starting group, until its log accounts for them. */
+  /** Bytes reserved for the preloaded entries of each group that is starting. */
   readonly #starting = new Map<number, number>()
   /** In least recently used order. */
   readonly #logs = new Set<CachedLog>()
@@ -61,7 +61,7 @@ export class LogCache {
     return true
   }
 
-  /** Releases a starting group's reservation, once its log accounts for the entries or they have been discarded. */
+  /** Releases a group's reservation. Call it once the preloaded entries have been added to the group's log or discarded. */
   release(group: number): void {
     this.#startingBytes -= this.#starting.get(group) ?? 0
     this.#starting.delete(group)

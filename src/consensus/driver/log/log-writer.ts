@@ -40,8 +40,8 @@ export interface LogWriterOptions {
 }
 
 /**
- * Group commit for the entries of all groups: while one batch is being fsynced, the next batch fills up. A response is held until the
- * entries or vote that it acknowledges are durable, even if they belong to an earlier write.
+ * Implements group commit across all Raft groups: while one batch is being fsynced, the next batch fills up. A response that acknowledges
+ * entries or a vote is held until they are durable, even if they are part of an earlier write.
  */
 export class LogWriter {
   #full: Error | undefined
@@ -69,8 +69,8 @@ export class LogWriter {
   }
 
   /**
-   * Adds a group's write to the next batch. It always includes the full hard state. Without the commit index, a restarted node would not
-   * know which configuration changes are committed, and could campaign with stale voters and overwrite committed entries.
+   * Adds a group's write to the next batch. Every write includes the full hard state, because a restarted node needs the commit index to
+   * know which configuration changes are committed. It could otherwise campaign with stale voters and overwrite committed entries.
    */
   write(group: WritingGroup, hardState: HardState, append: Pick<Message, 'entries' | 'responses'>): void {
     const { entries, responses } = append
@@ -113,7 +113,7 @@ export class LogWriter {
     this.#writing?.writes.delete(group)
   }
 
-  /** Retries the batch that failed on a full disk. If all its groups have stopped, the next write tests for free space instead. */
+  /** Retries the batch that failed on a full disk. If that batch is now empty, the next write shows whether space has been freed. */
   retry(): void {
     this.#isHeld = false
     if (this.#filling.writes.size === 0) this.#full = undefined
@@ -154,7 +154,7 @@ export class LogWriter {
     this.options.ended()
   }
 
-  /** Requeues a failed batch ahead of the writes added since. No part of the batch was stored, and none of its responses were sent. */
+  /** Requeues a failed batch ahead of any newer writes. No part of the batch was stored, and none of its responses were sent. */
   #requeue(batch: Batch, error: Error): void {
     const later = this.#filling
     this.#filling = batch
@@ -167,8 +167,8 @@ export class LogWriter {
 }
 
 /**
- * Drops an earlier response of the same type to the same peer, which is safe because peers retry. The response for an installed snapshot is
- * only generated once, so it is never dropped.
+ * Drops an earlier response that has the same type and recipient. This is safe because peers retry. The acknowledgement of an installed
+ * snapshot is never dropped, because it is generated only once.
  */
 function dropEarlier(responses: Message[], { type, to }: Message): void {
   const at = responses.findIndex(
@@ -177,7 +177,7 @@ function dropEarlier(responses: Message[], { type, to }: Message): void {
   if (at >= 0) responses.splice(at, 1)
 }
 
-/** Merges two writes. Later entries overwrite earlier ones from their first index onward, as they would in the log. */
+/** Merges the entries of two writes. Where their indexes overlap, `more` replaces the rest of `entries`, as it would in the log. */
 function merged(entries: Entry[], more: readonly Entry[]): Entry[] {
   const first = more[0]
   if (first === undefined) return entries

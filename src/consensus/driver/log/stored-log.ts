@@ -16,7 +16,7 @@ export interface StoredLogOptions {
   readonly log: LogStorage
   readonly cache: LogCache
   readonly snapshot: (peer: number) => SnapshotMeta | undefined
-  /** Called when requested entries have been loaded, or turn out to be no longer in the log. */
+  /** Called when a load has finished, even if the requested entries are no longer in the log. */
   readonly loaded: () => void
   readonly failed: (error: unknown) => void
 }
@@ -104,7 +104,7 @@ export class StoredLog implements LogView, CachedLog {
     this.options.cache.changed(this, -before)
   }
 
-  /** Marks the entries up to `applied` as evictable, and evicts those up to `evictThrough`, which are unlikely to be read again soon. */
+  /** Marks the entries up to `applied` as evictable. Those up to `evictThrough` are unlikely to be read again, and are evicted now. */
   settle(applied: Index, evictThrough: Index): void {
     this.#settled = applied
     const before = this.#tail.bytes
@@ -142,7 +142,7 @@ export class StoredLog implements LogView, CachedLog {
     )
   }
 
-  /** The log may have been truncated or compacted during the load, so the chunk is only used if all its entries are still in the log. */
+  /** Accepts a loaded chunk only if all its entries are still in the log, which may have been truncated or compacted during the load. */
   #arrived(from: Index, chunk: LoadedChunk): void {
     this.#loading.delete(from)
     const isCurrent =

@@ -18,7 +18,7 @@ export interface CommitGateDeps {
 export interface GateRelaxation {
   readonly required: number
   readonly untilMs: number
-  /** The unresponsive backups being removed, if any. The relaxation ends early once they have all been removed from the gate. */
+  /** The unresponsive backups that are being removed, if any. Once they have all left the gate, the relaxation ends early. */
   readonly dead?: readonly MemberId[]
 }
 
@@ -56,8 +56,8 @@ export class CommitGate {
   }
 
   /**
-   * Relaxes the gate so that it no longer waits for unresponsive backups among `departing`. Otherwise the gate would block the very entry
-   * that removes them. Returns whether the gate was relaxed.
+   * Relaxes the gate so that it no longer waits for unresponsive backups in `departing`. Otherwise the entry that removes those backups
+   * could never be committed. Returns whether the gate was relaxed.
    */
   relaxForDead(departing: ReadonlySet<MemberId>): boolean {
     const { replica, peers, logger, timing, now } = this.deps
@@ -89,7 +89,7 @@ export class CommitGate {
     this.#updateCore()
   }
 
-  /** Explains why a proposal was not committed, naming the members that block it so that the operator knows what to fix. */
+  /** Explains why a proposal was not committed. The text names the members that block the commit, so the operator knows what to fix. */
   whyNotCommitted(): string {
     const { replica, peers } = this.deps
     const { isLeader, membership } = replica

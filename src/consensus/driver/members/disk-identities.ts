@@ -18,8 +18,8 @@ interface AppendedDisks {
 
 /**
  * Tracks which disk holds each member's votes and acknowledged entries. A member that returns with an empty disk has lost both, and could
- * help elect a leader that is missing committed entries (cockroach #756, camunda #30290). To prevent this, responses carry the sender's
- * disk identity, the identities are replicated through the log, and messages from a member whose identity has changed are rejected.
+ * help elect a leader that is missing committed entries (cockroach #756, camunda #30290). To prevent this, members report their disk
+ * identity in responses, and the leader records it in the log. If a member's identity changes, its messages are rejected.
  */
 export class DiskIdentities {
   readonly #reported = new Map<MemberId, number>()
@@ -33,7 +33,7 @@ export class DiskIdentities {
     return this.deps.log.identity ?? 0
   }
 
-  /** The disk identities recorded in the log, plus those that members have reported but that are not in the log yet. */
+  /** All known disk identities: those recorded in the log, and those that members have only reported so far. */
   get known(): Readonly<Record<MemberId, number>> {
     const { members, self } = this.deps.replica.membership
     const known: Record<MemberId, number> = {}
@@ -45,8 +45,8 @@ export class DiskIdentities {
   }
 
   /**
-   * Records the identities in newly appended entries. The identities take effect before the entries are committed: they are facts that need
-   * no quorum, and a restarted member does not yet know which entries are committed.
+   * Records the disk identities found in newly appended entries. They take effect without waiting for the commit. An identity is a fact
+   * that needs no quorum, and a member that has just restarted does not know which entries are committed.
    */
   appended(entries: readonly Entry[]): void {
     const first = entries[0]
@@ -87,8 +87,8 @@ export class DiskIdentities {
   }
 
   /**
-   * Whether there are new identities to replicate and every active member has reported. A member whose response carries no disk identity
-   * does not have one, and does not delay the proposal.
+   * Whether to propose the new disk identities now. The proposal waits until every active member has responded. A member that responds
+   * without an identity has none, so the proposal does not keep waiting for it.
    */
   get shouldPropose(): boolean {
     const { self } = this.deps.replica.membership

@@ -30,7 +30,7 @@ export interface MembershipChangeDeps {
 
 /**
  * Changes the membership of a group, one change at a time (dissertation §4). New members catch up as learners before they count towards
- * commits, and a leader that is being removed transfers leadership first.
+ * commits. If the change removes the leader, leadership is transferred first.
  */
 export class MembershipChange {
   #isRunning = false
@@ -85,8 +85,8 @@ export class MembershipChange {
   }
 
   /**
-   * A leader never removes or demotes itself. The remaining voters might not learn that the change is committed, and would still need the
-   * former leader's vote. The former leader would deny that vote because its log is longer, so no node could be elected.
+   * Transfers leadership, because a leader must not remove or demote itself. If the remaining voters did not learn of the commit, they
+   * would still need the former leader's vote. It would deny that vote because its log is longer, so no node could be elected.
    */
   async #transferLeadership({ departing }: ChangePlan): Promise<never> {
     const { replica, peers, leadership } = this.deps
@@ -107,7 +107,7 @@ export class MembershipChange {
     const isOver = () => !replica.isLeader || (!isConfChangePending(replica.core) && raft.hasCommittedInTerm)
     const isOverSoon = () => replica.waitUntil(timing.transferTimeoutMs, isOver)
     let isUsable = await isOverSoon()
-    // The previous change may be blocked by a dead backup that this change removes. A new leader needs the wait to detect dead members.
+    // The previous change may be blocked by a dead backup that this change removes. Waiting first lets a new leader detect dead members.
     if (!isUsable && gate.relaxForDead(plan.departing)) isUsable = await isOverSoon()
     if (!replica.isLeader) throw peers.notLeader()
     if (isUsable) return
@@ -153,8 +153,8 @@ export class MembershipChange {
   }
 
   /**
-   * Waits for a member to catch up in rounds. Each round replicates the entries that existed at its start. The member is caught up once a
-   * round takes less than an election timeout (dissertation §4.2.1).
+   * Waits for a member to catch up. Replication is timed in rounds, and each round covers the entries that existed when it started. The
+   * member has caught up once a round takes less than an election timeout (dissertation §4.2.1).
    */
   async #catchUp(id: MemberId): Promise<void> {
     const { replica, replicationRoundsMax, timing, now } = this.deps

@@ -12,19 +12,19 @@ export type MemberChange =
   /** Changes the name of the member's node. */
   | { readonly kind: 'rename'; readonly id: MemberId; readonly node: string }
 
-/** The sequence of memberships through which a change is carried out. */
+/** The steps of a membership change. Each step is given as the membership that it produces. */
 export interface ChangePlan {
   /** The first step, in which new voters and active backups join as plain learners. Undefined if there are none. */
   readonly staged: Membership | undefined
   /** The members that must catch up before they count towards commits. */
   readonly mustCatchUp: readonly MemberId[]
   /**
-   * An intermediate step that only demotes the departing members. It is needed if the remaining primaries do not form a quorum in the
-   * current configuration.
+   * An intermediate step that demotes the departing members without removing them. It is needed if the remaining primaries do not form a
+   * quorum in the current configuration.
    *
-   * The commit index is only stored with the next entry. A member that restarts before then reverts to the old configuration, and needs
-   * votes from the old quorum. The final step supplies that next entry. As a result, members are removed, and the change is reported as
-   * complete, only once the remaining members can hold an election by themselves.
+   * A commit index is stored only with the next entry. A member that restarts before then reverts to the old configuration, and needs votes
+   * from the old quorum. The final step provides the entry that makes the demotion's commit durable. The remaining members can therefore
+   * hold an election by themselves before any member is removed or the change is reported as complete.
    */
   readonly demoted: Membership | undefined
   readonly final: Membership
@@ -70,7 +70,7 @@ function planDemotion(before: Membership, after: readonly Member[]): Membership 
   const roleAfter = ({ id }: Member) => after.find(member => member.id === id)?.role
   if (voters.filter(voter => roleAfter(voter) === 'PRIMARY').length * 2 > voters.length) return undefined
   const leaving = before.members.filter(member => roleAfter(member) === undefined)
-  // A node can host only one member of a group at a time, so a replacement member on the same node is added in the final step.
+  // A node hosts at most one member of a group. If a new member replaces one on the same node, it is added in the final step.
   const others = after.filter(({ node }) => !leaving.some(member => member.node === node))
   const learners = leaving.map(member =>
     countsForCommit(member) ? { ...member, role: LEARNER_ROLE } : member
@@ -130,7 +130,7 @@ function applyChange(before: Membership, change: MemberChange): readonly Member[
   })
 }
 
-/** A member that changes to or from MESSAGING_ONLY may lose its log, including the votes cast under its id, so it needs a new id. */
+/** Rejects a role change to or from MESSAGING_ONLY. The member may lose its log and its recorded votes, so it needs a new id. */
 function checkRole(member: Member, role: GroupRole): void {
   if (storesLog(member) === storesLog({ ...member, role })) return
   throw new MembershipError(

@@ -15,7 +15,7 @@ import {
 } from '../../core/index.js'
 import type { Member, Membership } from '../../ports.js'
 
-/** The members and group metadata that a configuration change sets, stored as JSON in its `context`. See `Membership` for the fields. */
+/** The member list and group metadata in a configuration change, stored as JSON in its `context`. See `Membership` for the fields. */
 export interface MembershipTable {
   readonly members: readonly Member[]
   readonly removed?: readonly MemberId[]
@@ -103,7 +103,7 @@ export function membershipAfter(before: Membership, conf: ConfState, change: Con
   }
 }
 
-/** Returns the membership with its commit gate filled in, for starting a group. A joint configuration keeps the stored gate. */
+/** Fills in the commit gate of the membership that a group starts with. A joint configuration keeps the stored gate. */
 export function withGate(membership: Membership): Membership {
   const { conf, members } = membership
   const gate = computeGate(conf, members, membership.gate)
@@ -111,8 +111,8 @@ export function withGate(membership: Membership): Membership {
 }
 
 /**
- * Returns the active backups that are learners. A joint configuration keeps the previous gate, but without removed members, because they
- * will never acknowledge another entry.
+ * Returns the members of the commit gate: the active backups that are learners. A joint configuration keeps the previous gate. Removed
+ * members are always left out, because they will never acknowledge another entry.
  */
 function computeGate(
   conf: ConfState,
@@ -128,7 +128,7 @@ function computeGate(
 /** The term of the bootstrap entries, which every initial member writes locally. Any elected leader has a higher term. */
 export const BOOTSTRAP_TERM = 1
 
-/** Creates the first entries of a group's log. They add the initial members, so that nodes that join later learn of them from the log. */
+/** Creates the first entries of a group's log. These entries add the initial members, so later members can find them in the log. */
 export function createBootstrapEntries({ conf, members }: Membership): Entry[] {
   const context = encodeTable({ members })
   const steps = [

@@ -47,18 +47,18 @@ export class MetadataProposer {
   }
 
   /**
-   * Proposes a higher purge floor: the index up to which primaries may delete old events, because the secondaries have them. It is set
-   * through the log, so that all primaries delete the same events. Entries that a secondary has applied are durable on that secondary.
+   * Proposes a higher purge floor. Primaries may delete old events up to this index, because the secondaries have applied them and
+   * therefore store them durably. The floor is replicated through the log, so that all primaries delete the same events.
    */
   proposePurgeFloor(): void {
     const { replica } = this.deps
     const floor = this.#appliedBySecondaries()
-    // The floor must be above the last configuration entry. Otherwise each entry that raises the floor would trigger another raise.
+    // Raising the floor appends a configuration entry. Require progress beyond that entry, or each raise would trigger another.
     const hasAdvanced = floor > replica.core.raft.confIndex && floor > (replica.membership.purgeFloor ?? 0)
     if (hasAdvanced) this.#propose({ purgeFloor: floor })
   }
 
-  /** Returns the index that all active secondaries have applied, or 0 if none is active. */
+  /** Returns the highest index that every active secondary has applied, or 0 if no secondary is active. */
   #appliedBySecondaries(): Index {
     const { replica, peers } = this.deps
     const available = replica.membership.members.filter(

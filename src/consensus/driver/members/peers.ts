@@ -24,7 +24,7 @@ const LEARNED_MAX = 64
 
 /** This node's view of the other members of a group: their node names, their health, and which of them is the leader. */
 export class Peers {
-  /** Node names of members that are not in the membership yet. A new member needs the leader's name to respond to its first message. */
+  /** Node names learned from senders that are not in the membership yet. This is how a new member can respond to the leader. */
   readonly #learned = new Map<MemberId, string>()
   readonly #reports = new Map<MemberId, PeerReport>()
 
@@ -86,7 +86,7 @@ export class Peers {
     return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
   }
 
-  /** Returns whether the member can take over as leader. With a stalled disk it could not store its own vote, and would not be elected. */
+  /** Returns whether the member can take over as leader. A member with a stalled disk cannot, because it could not store its own vote. */
   canTakeOver(id: MemberId): boolean {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
   }

@@ -6,8 +6,9 @@ import type { ConsensusMetrics } from '../metrics.js'
 type Committer = Pick<Replica, 'core' | 'isLeader' | 'withCore'>
 
 /**
- * Sends deferred commit notices. A leader defers announcing the commit of a single entry, because the next append includes the commit
- * index. If no append follows, a separate message is sent. All groups share one timer, so a notice may wait up to twice `delayMs`.
+ * Tells peers about commits that the leader has not announced yet. When a single entry commits, the leader waits for the next append to
+ * carry the commit index. If no append follows, this class sends a notice. All groups share one timer, so a notice may wait up to twice
+ * `delayMs`.
  */
 export class CommitNotices {
   #due = new Map<Committer, Index>()

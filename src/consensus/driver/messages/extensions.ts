@@ -48,10 +48,10 @@ export interface HeartbeatReport {
 export type Exclusion =
   /** The member was removed by the entry at `index` or an earlier one. */
   | { readonly kind: 'removal'; readonly index: Index }
-  /** `disk` is not the disk on which the member stored its votes and acknowledged entries. */
+  /** The member's current disk, `disk`, is not the one on which it stored its votes and acknowledged entries. */
   | { readonly kind: 'diskMismatch'; readonly disk: number }
 
-/** Notifies a member without a log of the current members. The sender is the group's leader. */
+/** Sent by the leader to a MESSAGING_ONLY member, which has no log from which to learn the current members. */
 export interface MembersNotice {
   /** Index of the configuration entry that these members come from. */
   readonly epoch: Index
@@ -83,7 +83,7 @@ export interface IdentifiedLog {
   termAt(index: Index): Term | undefined
 }
 
-/** Attaches the log digest at the entry that the message refers to, if any. */
+/** If the message refers to a log entry, attaches the log's digest at that entry. */
 export function attachLogDigest(message: Message, log: IdentifiedLog): void {
   const { raft } = log.core
   switch (message.type) {
@@ -114,7 +114,7 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
   }
 }
 
-/** Attaches the digest of an early entry in the term. The receiver may have compacted `voteCommit`, but retains such early digests. */
+/** Attaches the digest of an early entry in `voteCommitTerm`. The receiver retains that digest even if it has compacted `voteCommit`. */
 function attachTermSample(vote: Message, log: IdentifiedLog): void {
   let index = log.history.lastRememberedIn(vote.voteCommitTerm)
   if (index === undefined) return
@@ -124,7 +124,7 @@ function attachTermSample(vote: Message, log: IdentifiedLog): void {
   vote.hint = log.history.digestAt(index) ?? 0
 }
 
-/** Returns the term sample of a vote, pre-vote or response to either. The entry is from `voteCommitTerm`, and may be uncommitted. */
+/** Returns the index and digest set by `attachTermSample`. The sampled entry is from `voteCommitTerm`, and may be uncommitted. */
 export function readTermSample({ commit, hint }: Message): { index: Index; digest: number } | undefined {
   return hint === 0 ? undefined : { index: commit, digest: hint }
 }
@@ -139,7 +139,7 @@ export function followsAcknowledgedEntry({ hint }: Message): boolean {
   return hint === 1
 }
 
-/** Creates a notice that the leader's log, which ends at `lastIndex`, is missing an entry that the recipient has acknowledged. */
+/** Creates a notice that the leader is missing an entry that the recipient has acknowledged. `lastIndex` is the leader's last index. */
 export function encodeForkNotice({ to, from, term }: Envelope, lastIndex: Index): Message {
   const message = new Message(MessageType.forkNotice, to, from)
   message.term = term
@@ -219,7 +219,7 @@ export function decodeMembersNotice({ type, force, entries: [entry] }: Message):
   return table === undefined ? undefined : { epoch: entry.index, members: table.members }
 }
 
-/** Raft only sets `force` in vote requests, so in other message types it marks a notice. */
+/** Creates a notice, which is marked by the `force` flag. Raft itself sets that flag only in vote requests. */
 function notice(type: MessageType, { to, from, term }: Envelope): Message {
   const message = new Message(type, to, from)
   message.term = term

@@ -43,7 +43,7 @@ export class InboundRouter implements TransportReceiver {
     this.#eachPeer(node, group, ({ replica }, peer) => replica.withCore(core => core.reportUnreachable(peer)))
   }
 
-  /** Makes the groups led by a node forget their leader as soon as its process exits, instead of waiting for an election timeout. */
+  /** Called when a node's process has exited. Groups that it led forget their leader now, instead of after an election timeout. */
   ended(node: string): void {
     this.#eachPeer(node, undefined, ({ replica }, peer) => {
       if (replica.core.raft.leader === peer) replica.withCore(core => core.forgetLeader())

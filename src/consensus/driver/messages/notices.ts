@@ -21,16 +21,16 @@ export interface NoticesDeps {
   readonly disks: Pick<DiskIdentities, 'own' | 'accepts' | 'failOnMismatch'>
 }
 
-/** Interval for resending members notices, in case one was lost or a node started later. */
+/** Interval for resending the member list, in case a notice was lost or a node started later. */
 const REPEAT_MS = 10_000
 
-/** Exchanges notices with members that log replication does not reach, because they were removed, lost their disk, or have no log. */
+/** Exchanges notices with members that receive no log entries: removed members, members that lost their disk, and those with no log. */
 export class MembershipNotices {
   #nextMs = 0
 
   constructor(private readonly deps: NoticesDeps) {}
 
-  /** Handles exclusions. Returns true if the message must not reach the core, because it is an exclusion or its sender is excluded. */
+  /** Handles exclusion notices. Returns true if the core must not see the message: it is such a notice, or its sender is excluded. */
   intercept(message: Message): boolean {
     const { replica, disks } = this.deps
     const { from } = message
@@ -52,7 +52,7 @@ export class MembershipNotices {
     const { core, membership } = replica
     const exclusion = decodeExclusion(message)
     if (exclusion?.kind !== 'removal') return false
-    // Ignore a notice about a removal that predates this member's configuration.
+    // The notice is stale if this node has applied a configuration that is at least as new and still lists this member.
     if (exclusion.index <= core.raft.confIndex && memberById(membership, membership.self) !== undefined)
       return false
     replica.markRemoved()

@@ -16,8 +16,8 @@ export interface ObservedGroup {
 }
 
 /**
- * The groups in which this node is a member without a log. In these groups the node neither stores entries nor votes, and is only notified
- * of the leader and the members.
+ * The groups in which this node has the MESSAGING_ONLY role. The node stores no entries for these groups and does not vote. It is only
+ * notified of their leader and members.
  */
 export class ObservedGroups {
   readonly #groups = new Map<number, ObservedGroup>()
@@ -36,7 +36,7 @@ export class ObservedGroups {
     this.#groups.delete(group)
   }
 
-  /** Handles a members notice or an exclusion. Returns false for any other message, which is meant for a member with a log. */
+  /** Handles a `MembersNotice` or an `Exclusion`. Returns false for any other message, because those are meant for a replica. */
   handle(leader: string, group: number, message: Message): boolean {
     // A member without a log is also notified when it is removed.
     if (decodeExclusion(message) !== undefined)

@@ -24,7 +24,7 @@ export class PendingProposals {
   waiting: Proposal[] = []
   #inLog: Proposal[] = []
   #head = 0
-  /** Proposals whose log entries this node overwrote after becoming leader again. Another member's log may still contain them. */
+  /** Proposals whose entries this node overwrote after it became leader again. The entries may survive in another member's log. */
   #overwritten: Proposal[] = []
 
   constructor(
@@ -76,7 +76,7 @@ export class PendingProposals {
       this.#takeOverwritten(proposal => proposal.index <= index).forEach(settle)
   }
 
-  /** Rejects the proposals up to `index` after an installed state has replaced the log. Whether the state contains them is unknown. */
+  /** Rejects the proposals up to `index` after a state transfer has replaced the log. They may or may not be part of the new state. */
   rejectThrough(index: Index): void {
     this.#rejectWhile(
       proposal => proposal.index <= index,
@@ -112,7 +112,7 @@ export class PendingProposals {
     this.#rejectWhile(() => true, error)
   }
 
-  /** Rejects all proposals because the disk is full. Peers may still store those that are in the log, so their outcome is unknown. */
+  /** Rejects all proposals because the disk is full. The outcome of those already in the log is unknown, because peers may store them. */
   diskFull(error: Error): void {
     this.rejectWaiting(() => new StorageFullError(error.message))
     this.rejectInLog(() => new OutcomeUnknownError(this.group, error.message, error))

@@ -49,7 +49,7 @@ export class Proposer {
     if (waiting.length === 0) return
     const { raft } = replica.core
     if (!replica.isLeader) {
-      // If there is no leader, keep waiting: the next leader's name is more useful to clients than an immediate rejection.
+      // Without a leader, keep waiting. A later rejection can name the new leader, which is more useful to the client.
       if (replica.hasLeader) pending.rejectWaiting(() => peers.notLeader())
       return
     }
@@ -75,7 +75,7 @@ export class Proposer {
     if (remaining > 0 && writer.fillingBytes > 0) batchWaiters.wait(replica, remaining < waitingBefore)
   }
 
-  /** Rejects proposals that have timed out waiting for a result or a leader. There is no timeout on a leader that commits by itself. */
+  /** Rejects proposals that have waited too long for a result or a leader. They never time out if this node can commit alone. */
   expire(nowMs: number): void {
     const { replica, pending, peers, gate, timing } = this.deps
     if (pending.count === 0) return

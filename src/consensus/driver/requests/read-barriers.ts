@@ -59,7 +59,7 @@ export class ReadBarriers {
     if (!this.isRequestDue) return
     const waiters = this.#waiting
     this.#waiting = []
-    // Start at a random id, so that a late response to a request sent before a restart cannot match a new request.
+    // Start at a random id. Otherwise, after a restart, a late response to an old request could match a new request.
     const context = (this.#lastContext ?? Math.floor(this.random() * FIRST_CONTEXT_MAX)) + 1
     this.#lastContext = context
     const error = core.readIndex(context)
@@ -70,7 +70,7 @@ export class ReadBarriers {
     this.#inFlight = { context, term: core.hardState.term, sentMs: nowMs, waiters }
   }
 
-  /** Handles a ReadIndex response. Its reads resolve once `index` is applied, which may be immediately. */
+  /** Handles a ReadIndex response. The reads that it confirms resolve once `index` is applied, which may be immediately. */
   confirm({ context, index }: ReadState, applied: Index): void {
     const inFlight = this.#inFlight
     if (inFlight?.context !== context) return
@@ -93,7 +93,7 @@ export class ReadBarriers {
     if (inFlight !== undefined && !(isSame && inFlight.term === term)) this.#requeue(inFlight)
   }
 
-  /** Requeues the in-flight request if it was sent by `beforeMs`, because it or its response may be lost. Returns whether it did. */
+  /** Requeues the request in flight if it was sent at or before `beforeMs`, assuming that a message was lost. Returns true if so. */
   retryRequest(beforeMs: number): boolean {
     const inFlight = this.#inFlight
     if (inFlight === undefined || inFlight.sentMs > beforeMs) return false

@@ -53,12 +53,12 @@ export class Reader {
     if (replica.hasLeader) return
     const notLeader = () => peers.notLeader()
     if (!isBackup(replica.membership)) reads.expireWaiting(nowMs - waitForLeaderMs, notLeader)
-    // Reject only once `isLeaderlessBackup` is true, because a caller that accepts stale data checks it when the barrier fails.
+    // Wait until `isLeaderlessBackup` is true. When the barrier fails, callers check that flag to decide whether to serve stale data.
     else if (this.isLeaderlessBackup) reads.expireWaiting(nowMs, notLeader)
   }
 }
 
-/** Returns whether this member's role is one that stores the log but never leads. */
+/** Returns whether this member is a backup, meaning that it stores the log but never leads. */
 function isBackup(membership: Membership): boolean {
   const role = memberById(membership, membership.self)?.role
   return role !== undefined && role !== 'PRIMARY'

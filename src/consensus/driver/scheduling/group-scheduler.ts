@@ -21,14 +21,14 @@ export interface GroupSchedulerOptions {
 }
 
 /**
- * Number of waiting groups per extra time slice in a run. Without the extra slices, a busy process would generate ticks and read heartbeats
- * faster than its groups could handle them, and the groups would lose their leaders.
+ * A run gets one extra time slice per `GROUPS_PER_SLICE` waiting groups. Otherwise a busy process would generate ticks and ReadIndex
+ * heartbeats faster than its groups could handle them, and the groups would lose their leaders.
  */
 const GROUPS_PER_SLICE = 64
 
 /**
- * Schedules the groups that have work, round-robin. Work that arrives while the loop is idle is handled in the same event loop iteration. A
- * run that exhausts its time budget yields to the event loop, so that sockets are read in between.
+ * Schedules the groups that have work, round-robin. If the scheduler is idle, new work is handled in the current event loop iteration. When
+ * a run exhausts its time budget, the scheduler yields to the event loop so that sockets can be read.
  */
 export class GroupScheduler {
   yields = 0

@@ -11,9 +11,9 @@ export interface QuiescenceDeps {
 }
 
 /**
- * Quiesces an idle group. A quiescent group receives only a fraction of the ticks, so heartbeats are less frequent and timeouts longer.
- * Messages, proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-quiescent-groups.md). The
- * leader sets the quiesce flag in its heartbeats, followers slow down and echo the flag, and then the leader slows down too.
+ * Quiesces an idle group (docs/adr/0020-quiescent-groups.md). The group then receives fewer ticks, which stretches its heartbeat interval
+ * and its timeouts. Messages, proposals and reads are handled as usual, and Raft's safety does not depend on ticks. The leader initiates
+ * this by setting the quiesce flag in its heartbeats. Followers slow down and echo the flag, and then the leader slows down too.
  */
 export class Quiescence {
   #isOffered = false
@@ -44,7 +44,7 @@ export class Quiescence {
     else if (message.type === MessageType.preVote) this.#offeredBy = undefined
   }
 
-  /** On the leader, decides whether to quiesce. `mustStayAwake` is called with the followers' node names. Called once a second. */
+  /** On the leader, decides whether to quiesce. `mustStayAwake` receives the followers' node names and can veto. Called once a second. */
   update(mustStayAwake: (nodes: readonly (string | undefined)[]) => boolean): void {
     const { replica, peers } = this.deps
     if (!replica.isLeader || replica.failure !== undefined) return

@@ -33,7 +33,7 @@ const QUIESCENT_HEARTBEAT_FRACTION = 0.6
 /** Schedules the periodic tasks of all groups: on every tick, once a second, or less often. */
 export class Supervisor {
   readonly #balancer: LeaderBalancer
-  /** A quiescent group receives one in this many ticks. */
+  /** A quiescent group receives only every Nth tick, where N is this value. */
   readonly #quiescentTickDivisor: number
   #ticks = 0
   #nextMaintenanceMs = 0
@@ -80,7 +80,7 @@ export class Supervisor {
     }
   }
 
-  /** Keeps the first few groups awake for each follower node, so that their heartbeats show that this node is alive. */
+  /** Keeps a few groups awake per follower node. Their heartbeats show the follower that this node is still alive. */
   #updateQuiescence(): void {
     const awake = new Map<string | undefined, number>()
     const mustStayAwake = (followers: readonly (string | undefined)[]) => {

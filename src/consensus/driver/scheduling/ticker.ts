@@ -13,8 +13,8 @@ export interface TickerOptions {
 }
 
 /**
- * Generates ticks from the monotonic clock. After the event loop has been blocked, timers run before sockets are read, so the ticker yields
- * to I/O between overdue ticks. Otherwise a node could presume its leader dead while the leader's heartbeats sit unread in the socket.
+ * Generates ticks from the monotonic clock. Between overdue ticks it yields to I/O, because Node.js runs timers before it reads sockets.
+ * After a blocked event loop, a node could otherwise presume its leader dead while the leader's heartbeats sit unread in the socket.
  */
 export class Ticker {
   #timer: Timer | undefined

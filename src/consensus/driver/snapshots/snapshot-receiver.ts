@@ -52,7 +52,7 @@ export class SnapshotReceiver {
     return transfer.openSink()
   }
 
-  /** Pauses both the applier and the core from the final check until the core has been notified of the new state. */
+  /** Installs the state. The applier and the core are paused before the final check, and resume once the core has been notified. */
   async #install(
     header: TransferHeader,
     commit: () => Promise<void>,
@@ -77,8 +77,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Waits until the leader's term is durable. If the log had a lower term than the state, the next startup would conclude that the log was
-   * lost, and refuse to start.
+   * Waits until the leader's term is durable. If the stored term were lower than the new state's term, the node would conclude on its next
+   * start that its log was lost, and would refuse to start.
    */
   async #awaitTermStored(header: TransferHeader): Promise<void> {
     const { replica, appender } = this.deps
@@ -87,7 +87,7 @@ export class SnapshotReceiver {
       throw refusal('the term could not be stored in time')
   }
 
-  /** Rejects a state that the core would ignore, because the state machine and the core would end up at different positions. */
+  /** Rejects a state that the core would ignore. Installing it would leave the state machine and the core at different positions. */
   #check(header: TransferHeader, position: GroupPosition): void {
     const { replica, machine, forkGuard } = this.deps
     const { index, term, membership } = position
@@ -109,7 +109,7 @@ export class SnapshotReceiver {
       throw refusal("it comes from a different history than this node's state")
     }
     if (index <= raft.log.committed || raft.log.matches(index, term)) {
-      // The core's response reports this node's progress to the leader, which would otherwise offer the same state forever.
+      // Let the core respond with this node's progress. Otherwise the leader would offer the same state forever.
       this.#notifyCore(header, position)
       throw refusal(`this node already has all entries up to ${raft.log.committed}`)
     }

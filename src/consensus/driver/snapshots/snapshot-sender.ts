@@ -31,12 +31,12 @@ export interface SnapshotSenderDeps {
 
 /** Delay before a state is offered to a peer again after a failed attempt. */
 const RETRY_MS = 1000
-/** How long an offered state stays open if the core does not send it. */
+/** An offered state is released after this time if the core has not asked to send it. */
 const OFFER_MS = 10_000
 
 interface Offer {
   readonly source: StateSource
-  /** Whether the offer holds a slot for small states or for large ones. */
+  /** Whether the offer's transfer slot comes from the pool for small states. */
   readonly isSmall: boolean
   readonly untilMs: number
 }
@@ -64,7 +64,7 @@ export class SnapshotSender {
     return this.#sending.has(peer)
   }
 
-  /** Returns the peer's failure streak, if any. Returns undefined once the current transfer is past the point of the earlier failures. */
+  /** Returns the peer's streak of failed transfers, if any. Returns undefined once a new attempt gets further than the failed ones. */
   failuresOf(peer: MemberId): FailureStreak | undefined {
     const streak = this.#failures.get(peer)
     return streak === undefined || isPastFailurePoint(streak, this.#sending.get(peer) ?? 0)
@@ -72,7 +72,7 @@ export class SnapshotSender {
       : streak
   }
 
-  /** Compacts the log up to a durable checkpoint, except for the entries that a peer will need after a transfer in progress. */
+  /** Compacts the log up to a durable checkpoint. If a transfer is in progress, keeps the entries that its receiver will need next. */
   checkpointed(position: GroupPosition): void {
     const { replica, log, transfers } = this.deps
     if (position.index > this.#newest.index) this.#newest = position
@@ -98,7 +98,7 @@ export class SnapshotSender {
 
   /**
    * Returns the metadata of a state to send to the peer. If no state is ready, starts opening one and returns undefined; the core retries
-   * later. The state must list the peer as a member. Otherwise the peer would reject it, and as a new voter could then block commits.
+   * later. The peer rejects any state that does not list it as a member. If the peer is a new voter, such a rejection could block commits.
    */
   offerFor(peer: MemberId): SnapshotMeta | undefined {
     const offer = this.#offers.get(peer)
@@ -188,8 +188,8 @@ export class SnapshotSender {
   }
 
   /**
-   * Returns the minimum index of a state for the peer. The latest checkpoint is enough if it includes the peer as a member. Otherwise the
-   * state must cover the entry that added the peer.
+   * Returns the lowest index that a state for this peer may have. The latest checkpoint qualifies if it lists the peer as a member.
+   * Otherwise the state must include the entry that added the peer.
    */
   #atLeastFor(peer: MemberId): Index {
     const { replica } = this.deps
