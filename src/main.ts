@@ -1,7 +1,7 @@
 import { backupCommands } from '../plugins/backup/commands/index.js'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
-  type CheckResult,
+  type ConfigCheckResult,
   exitOnUnexpectedErrors,
   listenForStop,
   PidFile,
@@ -37,8 +37,8 @@ export async function main(argv: readonly string[]): Promise<void> {
   })
 }
 
-async function checkServer(argv: readonly string[], file: string | undefined): Promise<CheckResult> {
-  const { checkServer } = await import('./kernel/check-server.js')
+async function checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult> {
+  const { checkServerConfiguration: checkServer } = await import('./kernel/check-server.js')
   return checkServer({ argv, ...processInputs(), ...(file !== undefined && { file }) })
 }
 

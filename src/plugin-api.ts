@@ -38,7 +38,7 @@ export {
   type KeyValueStoreInfo
 } from './storage/key-value-store.js'
 export { FileNotFoundError } from './storage/storage-errors.js'
-export { AccessGate, type Credentials, type HeldCall, type Identity } from './wire/access/access-gate.js'
+export { AccessGate, type Credentials, type Identity, type RevocableCall } from './wire/access/access-gate.js'
 export type { CallRights } from './wire/access/call-rights.js'
 export type { Operation } from './wire/access/operation.js'
 export type { ErrorCode } from './wire/error-codes.js'

@@ -22,7 +22,7 @@ export interface TestKernelOptions {
   /** The only plugins to load, as plugin objects or as entries in the format of `myelin.plugins`. */
   readonly plugins: readonly (Plugin | string)[]
   readonly properties?: Readonly<Record<string, string | number | boolean>>
-  /** Fakes for the services that the plugins require, created with `give`. */
+  /** Fakes for the services that the plugins require, created with `fakeService`. */
   readonly services?: readonly ServiceInstance[]
   /** The base directory for relative paths, including plugin paths. Defaults to a temporary directory. */
   readonly cwd?: string
@@ -36,7 +36,7 @@ export interface LogEntry {
 }
 
 /** Pairs a token with a fake instance, for `TestKernelOptions.services`. */
-export function give<T>(token: Token<T>, instance: T): ServiceInstance {
+export function fakeService<T>(token: Token<T>, instance: T): ServiceInstance {
   return { token, instance }
 }
 

@@ -7,7 +7,7 @@ export function accessMetrics(control: AccessControl, { passwords }: AccessAdmin
     *measurements() {
       for (const [reason, count] of control.refusals)
         yield counter('myelin.access.refused', 'Rejected calls and logins', count, { reason })
-      const { chain, waiting, size } = control.authenticated
+      const { chain, waiting, size } = control.authenticationCache
       yield gauge('myelin.access.authenticators.pending', 'Authenticator requests in progress', chain.pending)
       yield gauge(
         'myelin.access.authenticators.waiting',
@@ -23,7 +23,7 @@ export function accessMetrics(control: AccessControl, { passwords }: AccessAdmin
       yield gauge(
         'myelin.access.watched',
         "Open streams that will be closed if their caller's permission is revoked",
-        control.held
+        control.watchedCallCount
       )
       yield gauge(
         'myelin.access.passwords.waiting',

@@ -7,9 +7,9 @@ import type { Backup } from './create/earlier-backups.js'
 import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
 import { type PruneResult, prune } from './create/prune.js'
 import { resolveTargetDirectory } from './create/target-directory.js'
-import { type ThrottleOptions, throttle } from './create/throttle.js'
+import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
 import { replaceFile, type ThrottleHook } from './files.js'
-import { gapsOf } from './gaps.js'
+import { readBackupGaps } from './gaps.js'
 import type { NodeDirectories } from './node-directories.js'
 
 export interface BackupsOptions extends NodeStateOptions, ThrottleOptions {
@@ -110,7 +110,7 @@ export class Backups {
     const { storedOnly = false } = request
     const takenAtMs = options.clock.now()
     const state = await pinNodeState(options, this.#stopped.signal)
-    const pause = throttle(options, this.#stopped.signal)
+    const pause = createBackupThrottle(options, this.#stopped.signal)
     const writer = new BackupWriter({
       ...options,
       directory: folder,
@@ -122,7 +122,7 @@ export class Backups {
     })
     const manifest = await writer.write().finally(() => state.pinned.close())
     const { removed, kept, warnings } = await this.#prune({ directory: folder, manifest }, request, pause)
-    const gaps = gapsOf(manifest)
+    const gaps = readBackupGaps(manifest)
     const current = gaps.length === 0
     const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
     return {
@@ -158,7 +158,7 @@ export class Backups {
 /** Parses a stored report, and fills in the fields that versions up to 0.3.0 did not write. */
 function parseReport(json: Buffer): BackupReport {
   const stored = JSON.parse(json.toString('utf8')) as Omit<BackupReport, 'kept'>
-  const gaps = gapsOf(stored)
+  const gaps = readBackupGaps(stored)
   const current = gaps.length === 0
   return { kept: [], ...stored, current, gaps, ...(current && { lastCurrentAtMs: stored.takenAtMs }) }
 }

@@ -2,7 +2,7 @@
 export const NOT_CURRENT_EXIT_CODE = 3
 
 /** A reason why a backup may lack data that was acknowledged before it started. A backup without gaps is current. */
-export interface Gap {
+export interface BackupGap {
   /** The name of a context, or `_admin` for the cluster metadata. */
   readonly context: string
   readonly cause: GapCause
@@ -31,12 +31,12 @@ const DETAILS_MAX = 5
 const UNCONFIRMED_WARNING = /^The node could not catch up with a leader of (.+): other nodes/
 
 /** Returns whether the context is missing from the backup altogether, rather than possibly stale. */
-export function isMissing({ cause }: Gap): boolean {
+export function isContextMissing({ cause }: BackupGap): boolean {
   return cause !== 'unconfirmed' && cause !== 'noCheckpoint'
 }
 
 /** Returns one warning for each distinct cause. */
-export function describeGaps(gaps: readonly Gap[]): string[] {
+export function describeGaps(gaps: readonly BackupGap[]): string[] {
   return [...new Set(gaps.map(({ cause }) => cause))].map(cause => {
     const same = gaps.filter(gap => gap.cause === cause)
     const details = same.flatMap(({ context, detail }) => (detail ? `${context}: ${detail}.` : []))
@@ -46,10 +46,10 @@ export function describeGaps(gaps: readonly Gap[]): string[] {
 }
 
 /** Returns the gaps of a manifest or report. Versions up to 0.3.0 recorded only warnings, so their gaps are parsed from that text. */
-export function gapsOf(backup: {
-  readonly gaps?: readonly Gap[]
+export function readBackupGaps(backup: {
+  readonly gaps?: readonly BackupGap[]
   readonly warnings: readonly string[]
-}): readonly Gap[] {
+}): readonly BackupGap[] {
   return (
     backup.gaps ??
     backup.warnings

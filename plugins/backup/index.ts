@@ -9,8 +9,8 @@ import { backupRoutes } from './backup-routes.js'
 import { Backups } from './backups.js'
 import { backupHealth, backupMetrics } from './health.js'
 import { nodeDirectories } from './node-directories.js'
-import { ScriptBackups } from './script-backups.js'
-import { scriptRoutes } from './script-routes.js'
+import { BackupScriptSessions } from './script-backups.js'
+import { backupScriptRoutes } from './script-routes.js'
 
 const BackupsToken = token<Backups>('backup/Backups@1')
 
@@ -49,14 +49,14 @@ export default definePlugin({
     )
     services.add(HttpRoutes, bound => {
       const backups = bound.get(BackupsToken)
-      const forScripts = new ScriptBackups({
+      const forScripts = new BackupScriptSessions({
         backups,
         stores: context =>
           bound.get(EventStoreToken).has(context) || isMember(bound.get(Administration), context),
         fs: bound.get(FileSystem),
         clock: bound.get(Clock)
       })
-      return { routes: [...backupRoutes(backups), ...scriptRoutes(forScripts)] }
+      return { routes: [...backupRoutes(backups), ...backupScriptRoutes(forScripts)] }
     })
     services.add(HealthCheck, bound => backupHealth(bound.get(BackupsToken), bound.get(Clock)))
     services.add(MetricsSource, bound => backupMetrics(bound.get(BackupsToken), bound.get(Clock)))

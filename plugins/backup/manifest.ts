@@ -3,7 +3,7 @@ import type { GroupPosition } from '../../src/consensus/index.js'
 import type { GroupCheckpoint, PortableCheckpoint } from '../../src/eventstore/index.js'
 import { type FileSystem, readFile, type SegmentSummary } from '../../src/storage/index.js'
 import { sha256Of, writeFile } from './files.js'
-import type { Gap } from './gaps.js'
+import type { BackupGap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */
 export const FORMAT_VERSION = 1
@@ -23,8 +23,8 @@ export interface Manifest {
   readonly owner: string
   /** Start of the backup, in milliseconds since the epoch. Everything acknowledged earlier is included, except for `gaps`. */
   readonly takenAtMs: number
-  /** Empty if the backup is current. Versions up to 0.3.0 omit this field, so read it with `gapsOf`. */
-  readonly gaps?: readonly Gap[]
+  /** Empty if the backup is current. Versions up to 0.3.0 omit this field, so read it with `readBackupGaps`. */
+  readonly gaps?: readonly BackupGap[]
   /** Messages for the operator, including descriptions of `gaps`. */
   readonly warnings: readonly string[]
   /** The checkpoint of `_admin`: nodes, groups, contexts, applications and users. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Settings } from '../../src/kernel/index.js'
-import { journalDirectory } from '../../src/storage/index.js'
+import { resolveJournalDirectory } from '../../src/storage/index.js'
 
 /** Absolute paths of a node's own data. */
 export interface NodeDirectories {
@@ -18,7 +18,7 @@ export function nodeDirectories(settings: Settings): NodeDirectories {
   return {
     events: settings.string('axoniq.axonserver.event.storage')!,
     state: join(control, 'state'),
-    journal: journalDirectory(settings),
+    journal: resolveJournalDirectory(settings),
     // These names cannot collide with a context directory, because context names start with a letter.
     lastBackupFile: join(control, '_last-backup.json'),
     restoringFile: join(control, '_restoring')

@@ -1,7 +1,7 @@
 import { BackedUpMetadata, checkName } from '../../src/cluster/index.js'
 import { BACKUP_CONTEXT_ID, PreservedState } from '../../src/eventstore/index.js'
 import { removeSegments } from '../../src/storage/index.js'
-import { RestoredFiles, type RestoreOptions } from './restored-files.js'
+import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 
 /**
  * Restores contexts from a backup as preserved stores on a node. This is safe while the node is running, because the node ignores a
@@ -11,7 +11,7 @@ export async function restoreIntoCluster(
   options: RestoreOptions
 ): Promise<{ readonly name: string; readonly dcb: boolean }[]> {
   const { manifest, names, fs, target } = options
-  const files = new RestoredFiles(options)
+  const files = new BackupFileRestorer(options)
   const { contexts } = new BackedUpMetadata(manifest.admin).state
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!

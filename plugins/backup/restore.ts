@@ -7,8 +7,8 @@ import {
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, StateImport } from '../../src/eventstore/index.js'
 import type { KeyValueStore } from '../../src/storage/index.js'
+import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 import { writeFile } from './files.js'
-import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
 export interface NewClusterOptions extends RestoreOptions {
   /** The state store of the node. It must not be open yet. */
@@ -28,7 +28,7 @@ export interface NewClusterOptions extends RestoreOptions {
 export async function restoreAsNewCluster(options: NewClusterOptions): Promise<void> {
   const { manifest, names, fs, store, node, randomId } = options
   const { restoringFile } = options.target.directories
-  const files = new RestoredFiles(options)
+  const files = new BackupFileRestorer(options)
   const stateImport = new StateImport(store)
   const configuration = new BackedUpMetadata(manifest.admin).toSingleNode({
     cluster: randomId(),
@@ -69,7 +69,7 @@ export async function restoreAsNewCluster(options: NewClusterOptions): Promise<v
   await fs.syncDirectory(dirname(restoringFile))
 }
 
-async function rejectExistingData({ fs, target }: RestoreOptions, files: RestoredFiles): Promise<void> {
+async function rejectExistingData({ fs, target }: RestoreOptions, files: BackupFileRestorer): Promise<void> {
   const { events, state, journal } = target.directories
   // A freshly formatted volume contains lost+found, which only root can read.
   const list = async (directory: string) => (await fs.list(directory)).filter(name => name !== 'lost+found')

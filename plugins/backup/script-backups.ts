@@ -5,11 +5,11 @@ import type { FileSystem } from '../../src/storage/index.js'
 import { BadRequest, ServerError } from '../../src/wire/index.js'
 import type { BackupReport } from './backup-status.js'
 import type { Backups } from './backups.js'
-import { describeGaps, type Gap, isMissing } from './gaps.js'
+import { type BackupGap, describeGaps, isContextMissing } from './gaps.js'
 import { MANIFEST_FILES, type SavedContext } from './manifest.js'
 import { openBackup } from './verify.js'
 
-export interface ScriptBackupsOptions {
+export interface BackupScriptSessionsOptions {
   readonly backups: Backups
   /** Returns whether this node stores the events of a context, or undefined if the context is unknown. */
   readonly stores: (context: string) => boolean | undefined
@@ -18,7 +18,7 @@ export interface ScriptBackupsOptions {
 }
 
 /** A backup script's request for a list of files. */
-export interface ListRequest {
+export interface BackupFileListRequest {
   /** Identifies the file list. A script requests each list once per run, so a repeated request means that a new run has started. */
   readonly list: string
   /** Whether the caller accepts a backup that is not current. */
@@ -45,11 +45,11 @@ const LISTS_MAX = 100_000
  * Serves backup scripts that were written for Axon Server. A script lists files in several requests, which must all see the same backup. If
  * the backup is not current, it is still written, but the request fails. An HTTP error is the only signal that scripts notice.
  */
-export class ScriptBackups {
+export class BackupScriptSessions {
   #newest: Session | undefined
   readonly #creation = new SingleFlight<Session>()
 
-  constructor(private readonly options: ScriptBackupsOptions) {}
+  constructor(private readonly options: BackupScriptSessionsOptions) {}
 
   /**
    * Creates a backup that starts after this call, and returns its directory. Throws AXONIQ-7000 if it fails, or if it is not current and
@@ -64,7 +64,7 @@ export class ScriptBackups {
   }
 
   /** Returns the directory of the backup for the current script run, creating the backup if needed. Throws AXONIQ-7000 like `create`. */
-  async directory({ list, allowStale }: ListRequest): Promise<string> {
+  async directory({ list, allowStale }: BackupFileListRequest): Promise<string> {
     const { report } = await this.#sessionFor(list)
     rejectGaps(report, report.gaps, allowStale)
     return report.folder
@@ -74,7 +74,10 @@ export class ScriptBackups {
    * Returns a context from the backup for the current script run. Throws AXONIQ-1302 if the context is unknown, and a BadRequest if this
    * node does not store it. Throws AXONIQ-7000 if the context is missing from the backup, or is stale and `allowStale` is false.
    */
-  async context(name: string, request: ListRequest): Promise<{ directory: string; saved: SavedContext }> {
+  async context(
+    name: string,
+    request: BackupFileListRequest
+  ): Promise<{ directory: string; saved: SavedContext }> {
     const isStored = this.options.stores(name)
     if (isStored === undefined)
       throw new ServerError('AXONIQ-1302', `The context ${name} is not known to this node`)
@@ -85,7 +88,7 @@ export class ScriptBackups {
     const { report } = await this.#sessionFor(request.list)
     const directory = report.folder
     const gaps = report.gaps.filter(({ context }) => context === name || context === ADMIN_CONTEXT)
-    if (gaps.some(isMissing))
+    if (gaps.some(isContextMissing))
       throw new ServerError('AXONIQ-7000', `${directory} is not current. ${describeGaps(gaps).join(' ')}`)
     rejectGaps(report, gaps, request.allowStale)
     const { manifest } = await openBackup(this.options.fs, directory)
@@ -128,7 +131,7 @@ export class ScriptBackups {
   }
 }
 
-function rejectGaps({ folder }: BackupReport, gaps: readonly Gap[], isAllowed: boolean): void {
+function rejectGaps({ folder }: BackupReport, gaps: readonly BackupGap[], isAllowed: boolean): void {
   if (gaps.length === 0 || isAllowed) return
   throw new ServerError(
     'AXONIQ-7000',

@@ -3,7 +3,7 @@ import { Type } from '../../src/api/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import { sha256Of } from './files.js'
 import { MANIFEST_FILES } from './manifest.js'
-import type { ScriptBackups } from './script-backups.js'
+import type { BackupScriptSessions } from './script-backups.js'
 
 /** All these routes require the permission to create a backup, because even the listing routes may create one. */
 const COMMON = { operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups', errors: ['AXONIQ-7000'] } as const
@@ -39,7 +39,7 @@ const LastSegment = Type.Integer({
 type FileQuery = { readonly context: string; readonly type: string; readonly allowStale: boolean }
 
 /** Returns the backup routes of Axon Server, which existing backup scripts use. */
-export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
+export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
   /** `route` is part of the list ID, so that calling both listing routes is not mistaken for a repeated request. */
   const listFiles = async (route: string, after: number, { context, type, allowStale }: FileQuery) => {
     const { directory, saved } = await backups.context(context, {

@@ -10,7 +10,7 @@ import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/i
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 import { clusterChangeMethod, clusterWideOptions, toGroupOverview } from './admin-protocol.js'
 import { ContextUpdates } from './context-updates.js'
-import { findContext } from './lookups.js'
+import { getContextOrThrow } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 
@@ -46,7 +46,7 @@ export function contextAdminService(administration: Administration): GrpcService
         (request, { rights }) => {
           const { name } = decodeMessage(GetContextRequest, request)
           rights.check(name)
-          return contextMessage(administration, findContext(administration, name))
+          return contextMessage(administration, getContextOrThrow(administration, name))
         },
         clusterWideOptions('AUTHENTICATED')
       ),

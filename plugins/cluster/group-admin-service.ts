@@ -11,7 +11,7 @@ import {
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 import { clusterChangeMethod, clusterWideOptions, roleName, toGroupOverview } from './admin-protocol.js'
-import { findGroup } from './lookups.js'
+import { getGroupOrThrow } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
 
@@ -50,7 +50,7 @@ export function groupAdminService(administration: Administration): GrpcService {
         `${SERVICE}/GetReplicationGroup`,
         request => {
           const { name } = decodeMessage(GetReplicationGroupRequest, request)
-          return groupMessage(findGroup(administration, name))
+          return groupMessage(getGroupOrThrow(administration, name))
         },
         clusterWideOptions('LIST_REPLICATION_GROUPS')
       )

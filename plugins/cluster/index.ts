@@ -3,11 +3,11 @@ import { existsSync, readFileSync } from 'node:fs'
 import { AccessAdministration, Passwords } from '../../src/access/index.js'
 import {
   Administration,
-  balancingPlan,
   Cluster,
   ClusterAccess,
   ClusterAdministration,
-  clientNodes,
+  createBalancingPlan,
+  createMessagingPeers,
   FormationStatus,
   MarkerFiles,
   type NodeDescription,
@@ -31,7 +31,7 @@ import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
-import { HttpEndpoint, type HttpRoute, HttpRoutes, tlsEnabledBy } from '../../src/wire/index.js'
+import { findTlsEnablingProperty, HttpEndpoint, type HttpRoute, HttpRoutes } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics, quarantineMetrics } from './cluster-metrics.js'
 import { contextAdminService } from './context-admin-service.js'
@@ -88,7 +88,7 @@ export default definePlugin({
           wait: bound.get(FormationStatus),
           warnings: configurationFindings(settings, bound.get(Clock).now()),
           http: {
-            scheme: tlsEnabledBy(settings, 'http') === undefined ? 'http' : 'https',
+            scheme: findTlsEnablingProperty(settings, 'http') === undefined ? 'http' : 'https',
             contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
           }
         })
@@ -121,8 +121,8 @@ export default definePlugin({
     warnOnEvenPrimaries(administration, log)
     warnOnOpenFileLimit(administration, () => services.get(EventStoreToken).stores().length, log)
     const healthLog = new HealthLog(administration, services.get(Clock), log)
-    messaging.follow(clientNodes(cluster))
-    messaging.processorBalancer.follow(balancingPlan(cluster, administration.node))
+    messaging.follow(createMessagingPeers(cluster))
+    messaging.processorBalancer.follow(createBalancingPlan(cluster, administration.node))
     await startFormation(administration, {
       applyTemplate: template => administration.applyTemplate(template),
       settings,

@@ -2,14 +2,14 @@ import type { Administration, ContextDescription, GroupInfo } from '../../src/cl
 import { ServerError } from '../../src/wire/index.js'
 
 /** Returns the context with this name. Throws AXONIQ-1302 if there is none. */
-export function findContext(administration: Administration, name: string): ContextDescription {
+export function getContextOrThrow(administration: Administration, name: string): ContextDescription {
   const context = administration.contexts().find(({ context }) => context === name)
   if (context === undefined) throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
   return context
 }
 
 /** Returns the replication group with this name. Throws AXONIQ-2108 if there is none. */
-export function findGroup(administration: Administration, name: string): GroupInfo {
+export function getGroupOrThrow(administration: Administration, name: string): GroupInfo {
   const group = administration.groups().find(group => group.name === name)
   if (group === undefined) throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
   return group

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { ADMIN_CONTEXT, type Administration, type Finding } from '../../src/cluster/index.js'
 import { findExposures, type Logger, nodeIdentity, type Settings } from '../../src/kernel/index.js'
-import { contextBudget, fileDescriptorLimit } from '../../src/wire/index.js'
+import { fileDescriptorLimit, maxOpenContexts } from '../../src/wire/index.js'
 import { abbreviateNames } from './health-log.js'
 
 /**
@@ -42,7 +42,7 @@ export function warnOnOpenFileLimit(
 ): void {
   let hasWarned = false
   const check = () => {
-    if (hasWarned || countContexts() <= contextBudget()) return
+    if (hasWarned || countContexts() <= maxOpenContexts()) return
     hasWarned = true
     log.warn(
       { contexts: countContexts(), openFilesMax: fileDescriptorLimit() },

@@ -28,7 +28,7 @@ export function combineStats(
   const stores = new Map(replicas.map(store => [store.context, store]))
   const timestamps = nodes.flatMap(node => node.timestamps)
   const processors = statuses.map(status => {
-    const next = nextPosition(status)
+    const next = slowestSegmentPosition(status)
     const found = timestamps.find(({ context, token }) => context === next?.context && token === next.token)
     return describeProcessor(
       status,
@@ -51,7 +51,7 @@ export function combineStats(
 }
 
 /** Returns the position of the next event that the slowest segment must handle, or undefined if no segment is claimed. */
-export function nextPosition({ context, instances }: ProcessorStatus): EventPosition | undefined {
+export function slowestSegmentPosition({ context, instances }: ProcessorStatus): EventPosition | undefined {
   const tokens = instances.flatMap(({ segments }) => segments.map(segment => segment.tokenPosition))
   if (tokens.length === 0) return undefined
   return { context, token: Math.max(0, tokens.reduce((one, other) => Math.min(one, other)) + 1) }
@@ -65,7 +65,7 @@ function describeProcessor(
   const { name, context, tokenStoreIdentifier, mode, isStreaming, instances } = status
   const { trackers, ...overview } = processorOverview(status)
   const eventsAfter = (token: number) => store && Math.max(0, store.lastToken - token)
-  const next = nextPosition(status)
+  const next = slowestSegmentPosition(status)
   const behindEvents = next && eventsAfter(next.token - 1)
   return {
     ...overview,

@@ -1,5 +1,10 @@
 import { type Clock, SingleFlight, withTimeout } from '../../src/kernel/index.js'
-import { type ClusterStats, combineStats, type ListedProcessor, nextPosition } from './cluster-stats.js'
+import {
+  type ClusterStats,
+  combineStats,
+  type ListedProcessor,
+  slowestSegmentPosition
+} from './cluster-stats.js'
 import type { EventPosition, NodeStats } from './node-stats.js'
 
 /** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
@@ -45,7 +50,9 @@ export class StatsCollector {
   async #collect(): Promise<ClusterStats> {
     this.rounds++
     const processors = await this.#newestProcessors()
-    const positions = processors.flatMap(processor => nextPosition(processor) ?? []).slice(0, POSITIONS_MAX)
+    const positions = processors
+      .flatMap(processor => slowestSegmentPosition(processor) ?? [])
+      .slice(0, POSITIONS_MAX)
     return combineStats(await this.deps.stats(positions), processors, this.deps.clock.now())
   }
 

@@ -19,9 +19,9 @@ import {
   type Services,
   type Settings
 } from '../../src/kernel/index.js'
-import { FileSystem, journalDirectory, KeyValueStore } from '../../src/storage/index.js'
+import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
 import { GrpcService, LocalCallRoutes, MemoryQuota, messageBytesMax } from '../../src/wire/grpc/index.js'
-import { createInterception } from '../../src/wire/index.js'
+import { createInterceptorChains } from '../../src/wire/index.js'
 import { readDcbOptions, registerDcb } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
@@ -64,7 +64,7 @@ export default definePlugin({
         budget,
         readLimits,
         limits: limitsOf(settings),
-        interception: createInterception(bound, settings),
+        interception: createInterceptorChains(bound, settings),
         messageBytesMax: messageBytesMax(settings)
       }),
       addContextMetrics: metrics =>
@@ -88,7 +88,7 @@ export default definePlugin({
 })
 
 function optionsOf(settings: Settings): EventStoreOptions {
-  const journal = journalDirectory(settings)
+  const journal = resolveJournalDirectory(settings)
   return {
     directory: settings.string(`${PREFIX}.event.storage`)!,
     suffix: settings.string(`${PREFIX}.event.events-suffix`)!,

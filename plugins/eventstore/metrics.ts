@@ -10,7 +10,7 @@ import {
   gauge,
   type Measurement,
   type MetricsSource,
-  rates,
+  rateGauges,
   type Tags,
   timer
 } from '../../src/kernel/index.js'
@@ -82,7 +82,7 @@ function* operation(
   tags: Tags
 ): Iterable<Measurement> {
   yield counter(`${prefix}.throughput.count`, `${what}: total since startup`, rate.count, tags)
-  yield* rates(`${prefix}.throughput.rate`, what, rate, tags)
+  yield* rateGauges(`${prefix}.throughput.rate`, what, rate, tags)
   yield timer(`${prefix}.duration`, `${what}: latency`, durations, tags)
   yield counter(`${prefix}.error.count`, `${what}: failures`, errors, tags)
   yield gauge(`${prefix}.saturation.active.count`, `${what}: in progress`, active, tags)
@@ -96,7 +96,7 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
   for (const [name, what, rate] of kinds) {
     yield counter(`${name}.count`, `${what} appended since startup`, rate.count, tags)
     yield counter(`${name}.rate.count`, `${what} appended since startup`, rate.count, tags)
-    yield* rates(`${name}.rate`, `${what} appended`, rate, tags)
+    yield* rateGauges(`${name}.rate`, `${what} appended`, rate, tags)
   }
 }
 

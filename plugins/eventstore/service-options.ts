@@ -1,7 +1,7 @@
 import type { AppendLimits, ContextStore } from '../../src/eventstore/index.js'
 import type { Clock, Measurement, ServiceRegistry, Services, Settings, Tags } from '../../src/kernel/index.js'
 import type { MemoryQuota } from '../../src/wire/grpc/index.js'
-import { type Interception, ServerError } from '../../src/wire/index.js'
+import { type InterceptorChains, ServerError } from '../../src/wire/index.js'
 import type { ReadLimits } from './read-limits.js'
 
 /** The options shared by the gRPC services of all features. */
@@ -14,7 +14,7 @@ export interface EventServiceOptions {
   readonly limits: AppendLimits
   /** axoniq.axonserver.max-message-size */
   readonly messageBytesMax: number
-  readonly interception?: Interception
+  readonly interception?: InterceptorChains
 }
 
 /** Maximum bytes added to an event on delivery: the token, snapshot flag and publication time, including protobuf overhead. */

@@ -22,7 +22,7 @@ import { withContextFromMessage } from './context-from-message.js'
 import { grpcMeasurements } from './grpc-metrics.js'
 import { GrpcServer, type GrpcServerOptions } from './grpc-server.js'
 import { HealthService } from './health-service.js'
-import { LocalExchange } from './local-exchange.js'
+import { LocalServerCall } from './local-server-call.js'
 import { ReflectionService } from './reflection-service.js'
 
 export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'gate' | 'access'> {
@@ -102,7 +102,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
       )
     const refusal = contextRefusal(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
-    return new LocalExchange(method, caller).run(requests)
+    return new LocalServerCall(method, caller).run(requests)
   }
 
   async stop(): Promise<void> {

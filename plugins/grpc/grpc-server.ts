@@ -3,14 +3,14 @@ import { type Clock, systemClock } from '../../src/kernel/index.js'
 import { type ContextGate, type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
 import { ReassemblyBudget, type TransportCall } from '../../src/wire/http2/index.js'
 import { type AccessGate, type PortTls, TcpListener } from '../../src/wire/index.js'
+import { BuiltInTransport } from './built-in/built-in-transport.js'
 import { CallerRegistry } from './caller-registry.js'
-import type { ExchangeOptions } from './exchange.js'
 import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
 import { MethodTable } from './method-table.js'
-import { OwnTransport } from './own/own-transport.js'
-import { StreamExchange } from './stream-exchange.js'
+import type { ServerCallOptions } from './server-call-base.js'
+import { StreamingServerCall } from './streaming-server-call.js'
 import type { Transport, TransportOptions } from './transport.js'
-import { UnaryExchange } from './unary-exchange.js'
+import { UnaryServerCall } from './unary-server-call.js'
 
 export type TransportName = 'own' | 'grpc-js'
 
@@ -67,7 +67,7 @@ export class GrpcServer {
     }
     this.transport =
       options.transport === 'own'
-        ? new OwnTransport(transportOptions)
+        ? new BuiltInTransport(transportOptions)
         : new GrpcJsTransport(transportOptions, this.methods)
     this.connections = new TcpListener({
       port: options.port,
@@ -112,15 +112,15 @@ export class GrpcServer {
 }
 
 /** Creates the function that dispatches a transport's calls to service methods. The dispatcher returns false for an unknown path. */
-function createCallDispatcher(methods: MethodTable, options: ExchangeOptions) {
+function createCallDispatcher(methods: MethodTable, options: ServerCallOptions) {
   return (path: string, call: TransportCall): boolean => {
     const served = methods.paths.get(path)
     if (served === undefined) return false
     const { method, counters } = served
     const exchange =
       method.kind === 'unary'
-        ? new UnaryExchange(call, method, counters, options)
-        : new StreamExchange(call, method, counters, options)
+        ? new UnaryServerCall(call, method, counters, options)
+        : new StreamingServerCall(call, method, counters, options)
     exchange.open()
     return true
   }

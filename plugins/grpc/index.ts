@@ -21,10 +21,10 @@ import {
 import {
   AccessGate,
   activeAccessGate,
-  checkPort,
-  connectionBudget,
+  createPortCheck,
   fileDescriptorLimit,
   Interceptor,
+  maxConnectionsForPort,
   resolvePortTls,
   Tls
 } from '../../src/wire/index.js'
@@ -62,7 +62,7 @@ export default definePlugin({
     services.bind(LocalCalls, bound => bound.get(GatewayToken))
     services.add(MetricsSource, bound => bound.get(GatewayToken))
   },
-  check: checkPort('grpc'),
+  check: createPortCheck('grpc'),
   start: async ({ services, settings, log }) => {
     warnAboutDescriptorLimit(settings, log)
     const gate = services.find(ContextGate)
@@ -93,14 +93,14 @@ function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> 
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),
     messageBytesMax: messageBytesMax(settings),
     streamBufferBytes: settings.number('myelin.grpc.stream-buffer-bytes'),
-    connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), connectionBudget('grpc')),
+    connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), maxConnectionsForPort('grpc')),
     drainMs: settings.number('myelin.grpc.drain-timeout')
   }
 }
 
 function warnAboutDescriptorLimit(settings: Settings, log: Logger): void {
   const property = 'myelin.grpc.max-connections'
-  const connections = connectionBudget('grpc')
+  const connections = maxConnectionsForPort('grpc')
   if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
   log.warn(
     { connections, openFilesMax: fileDescriptorLimit() },

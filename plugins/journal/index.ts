@@ -14,9 +14,9 @@ import {
   FileSystem,
   Journal,
   type JournalOptions,
-  journalDirectory,
   LogStorage,
-  NodeFileSystem
+  NodeFileSystem,
+  resolveJournalDirectory
 } from '../../src/storage/index.js'
 import { DirectoryLock } from './directory-lock.js'
 
@@ -57,7 +57,7 @@ export default definePlugin({
       const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.localstorage.journal' })
       return new Journal({
         fs: bound.get(FileSystem),
-        directory: journalDirectory(settings),
+        directory: resolveJournalDirectory(settings),
         log,
         fileBytes: settings.number('myelin.journal.segment-size'),
         batchBytesMax: settings.number('myelin.journal.batch-bytes-max'),
@@ -77,7 +77,7 @@ export default definePlugin({
     services.add(MetricsSource, bound => journalMetrics(bound))
   },
   start: async ({ services, settings, log }) => {
-    const lock = new DirectoryLock(journalDirectory(settings), {
+    const lock = new DirectoryLock(resolveJournalDirectory(settings), {
       clock: services.get(Clock),
       log,
       onLost: error =>

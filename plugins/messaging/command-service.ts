@@ -1,7 +1,7 @@
 import type { CommandRouter, HandlerStream } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type Interception } from '../../src/wire/index.js'
+import { decodeMessage, type InterceptorChains } from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
 import { interceptCommand } from './interception.js'
 
@@ -19,7 +19,7 @@ const PROTOCOL: HandlerProtocol<HandlerStream> = {
 export function commandService(
   commands: CommandRouter,
   options: ServeOptions,
-  interception: Interception = {}
+  interception: InterceptorChains = {}
 ): GrpcService {
   return {
     methods: [

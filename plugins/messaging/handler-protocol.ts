@@ -7,7 +7,7 @@ import {
   InstructionStream,
   type InstructionStreamOptions
 } from './instruction-stream.js'
-import type { RetainedInstructions } from './retained-instructions.js'
+import type { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 /** Field numbers that `CommandProviderOutbound` and `QueryProviderOutbound` have in common. */
 const FIELDS = { subscribe: 1, unsubscribe: 2, flowControl: 3, response: 4 }
@@ -31,7 +31,7 @@ export function serveHandler<S extends HandlerStream>(
   { nodeName, log }: ServeOptions
 ): StreamListener {
   const { fields } = protocol
-  const process = (field: number, request: Buffer, retained: RetainedInstructions): boolean => {
+  const process = (field: number, request: Buffer, retained: RegistrationMemoryTracker): boolean => {
     switch (field) {
       case FIELDS.response:
         stream.respond(request)

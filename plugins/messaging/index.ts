@@ -10,7 +10,7 @@ import {
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
-import { createInterception, HttpRoutes } from '../../src/wire/index.js'
+import { createInterceptorChains, HttpRoutes } from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -52,7 +52,7 @@ export default definePlugin({
       commandService(
         bound.get(MessagingToken).commands,
         serveOptions(bound),
-        createInterception(bound, settings)
+        createInterceptorChains(bound, settings)
       )
     )
     services.add(GrpcService, bound => platformService(bound.get(MessagingToken), serveOptions(bound).log))
@@ -60,7 +60,7 @@ export default definePlugin({
       queryService(
         bound.get(MessagingToken).queries,
         serveOptions(bound),
-        createInterception(bound, settings)
+        createInterceptorChains(bound, settings)
       )
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))

@@ -3,7 +3,7 @@ import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, MalformedMessageError, ServerError, scanEnvelope } from '../../src/wire/index.js'
 import { InstructionAcks } from './instruction-acks.js'
-import { RetainedInstructions } from './retained-instructions.js'
+import { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 /** Maximum number of warnings logged per stream. Without this limit, a client could fill the disk by sending invalid messages. */
 const WARNINGS_MAX = 10
@@ -35,19 +35,19 @@ export interface InstructionStreamOptions {
   /** The kind of client, for log messages; for example `command handler`. */
   readonly sender: string
   /** Processes the `oneof` member with the number `field`. Returns false if the field is unknown. */
-  readonly process: (field: number, request: Buffer, retained: RetainedInstructions) => boolean
+  readonly process: (field: number, request: Buffer, retained: RegistrationMemoryTracker) => boolean
 }
 
 /** Receives and acknowledges the instructions on a command, query or platform stream. */
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
-  readonly #retained: RetainedInstructions
+  readonly #retained: RegistrationMemoryTracker
   #clientErrors = 0
 
   constructor(private readonly options: InstructionStreamOptions) {
     const { call, fields, nodeName } = options
     this.#acks = new InstructionAcks(call, fields.outboundAck, nodeName)
-    this.#retained = new RetainedInstructions(call)
+    this.#retained = new RegistrationMemoryTracker(call)
   }
 
   /** Processes one message. An error affects only that message, and the stream stays open. */

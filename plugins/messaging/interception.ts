@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { encodeErrorResponse } from '../../src/messaging/index.js'
 import type { StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
-import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../../src/wire/index.js'
+import { type InterceptorChain, ServerError, scanCommand, scanQueryRequest } from '../../src/wire/index.js'
 
 /**
  * Runs the interceptors on a `Command` and returns the command to route. If an interceptor rejects the command, returns undefined and sends
@@ -10,7 +10,7 @@ import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../.
 export function interceptCommand(
   command: Buffer,
   call: UnaryCall,
-  intercept?: Intercept
+  intercept?: InterceptorChain
 ): Buffer | undefined {
   try {
     return intercept?.(command, call) ?? command
@@ -22,7 +22,11 @@ export function interceptCommand(
 }
 
 /** Like `interceptCommand`, for a `QueryRequest`. */
-export function interceptQuery(query: Buffer, call: StreamCall, intercept?: Intercept): Buffer | undefined {
+export function interceptQuery(
+  query: Buffer,
+  call: StreamCall,
+  intercept?: InterceptorChain
+): Buffer | undefined {
   try {
     return intercept?.(query, call) ?? query
   } catch (error) {
@@ -40,7 +44,7 @@ export function interceptQuery(query: Buffer, call: StreamCall, intercept?: Inte
 export function interceptSubscription(
   subscription: Required<StreamListener>,
   call: StreamCall,
-  intercept?: Intercept
+  intercept?: InterceptorChain
 ): StreamListener {
   if (intercept === undefined) return subscription
   return {

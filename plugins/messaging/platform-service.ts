@@ -5,7 +5,7 @@ import { ClientIdentification, EventProcessorInfo, PlatformInfo } from '../../sr
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
-import type { RetainedInstructions } from './retained-instructions.js'
+import type { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
 /** Field numbers of `PlatformInboundInstruction` in control.proto. `outboundAck` is `PlatformOutboundInstruction.ack`. */
@@ -24,7 +24,7 @@ const FIELDS = {
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.control.PlatformService`. */
 export function platformService(messaging: Messaging, log: Logger): GrpcService {
   return {
-    leave: timeoutMs => messaging.leave(timeoutMs),
+    leave: timeoutMs => messaging.drain(timeoutMs),
     drain: () => messaging.stop(),
     methods: [
       {
@@ -79,7 +79,7 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
 /** Applies an instruction to the session. Returns false if the instruction is unknown. */
 function receive(
   session: ClientSession,
-  retained: RetainedInstructions,
+  retained: RegistrationMemoryTracker,
   field: number,
   request: Buffer
 ): boolean {

@@ -1,7 +1,7 @@
-import type { ActiveQuery, QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
+import type { LocalCallerQuery, QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
 import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type Intercept, type Interception } from '../../src/wire/index.js'
+import { decodeMessage, type InterceptorChain, type InterceptorChains } from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
 import { interceptQuery, interceptSubscription } from './interception.js'
 
@@ -26,7 +26,7 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
 export function queryService(
   queries: QueryRouter,
   options: ServeOptions,
-  interception: Interception = {}
+  interception: InterceptorChains = {}
 ): GrpcService {
   return {
     methods: [
@@ -67,12 +67,12 @@ function clientIdOf({ metadata }: StreamCall): string {
 
 /** A caller's `Query` call. */
 class QueryCall implements StreamListener {
-  #query: ActiveQuery | undefined
+  #query: LocalCallerQuery | undefined
 
   constructor(
     private readonly call: StreamCall,
     private readonly queries: QueryRouter,
-    private readonly intercept: Intercept | undefined
+    private readonly intercept: InterceptorChain | undefined
   ) {}
 
   onMessage(received: Buffer): void {

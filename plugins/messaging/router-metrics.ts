@@ -4,7 +4,7 @@ import {
   groupBy,
   type Measurement,
   type MetricsSource,
-  rates,
+  rateGauges,
   timer
 } from '../../src/kernel/index.js'
 import type { CommandRouter, MessageRouter, MessageTimer, QueryRouter } from '../../src/messaging/index.js'
@@ -72,7 +72,7 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
     yield counter(`axon.${plural}.throughput.count`, `${title} received since startup`, rate.count, {
       context
     })
-    yield* rates(`axon.${plural}.throughput.rate`, title, rate, { context })
+    yield* rateGauges(`axon.${plural}.throughput.rate`, title, rate, { context })
   }
   for (const timer of stats.timers.values())
     yield messageTimer(`axon.${plural}.duration`, terms.durationHelp, timer)
@@ -118,7 +118,7 @@ function* legacyMetrics(router: MessageRouter, terms: Terms): Iterable<Measureme
     for (const name of [`axon.${singular}`, `axon.${plural}`]) {
       yield counter(`${name}.count`, `${title} received since startup`, rate.count, { context })
       yield counter(`${name}.rate.count`, `${title} received since startup`, rate.count, { context })
-      yield* rates(`${name}.rate`, title, rate, { context })
+      yield* rateGauges(`${name}.rate`, title, rate, { context })
     }
   }
   for (const timer of router.stats.timers.values())

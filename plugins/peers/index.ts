@@ -14,7 +14,7 @@ import {
   token
 } from '../../src/kernel/index.js'
 import { ClientMethods, NodeCalls, NodeService, type PeerAddress, PeerLink } from '../../src/peers/index.js'
-import { checkPort, resolvePortTls, Tls } from '../../src/wire/index.js'
+import { createPortCheck, resolvePortTls, Tls } from '../../src/wire/index.js'
 import { peersHealth } from './health.js'
 import { peerMetrics } from './metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from './peer-network.js'
@@ -46,7 +46,7 @@ export default definePlugin({
     services.add(HealthCheck, bound => peersHealth(bound.get(PeerNetworkToken)))
     services.add(MetricsSource, bound => peerMetrics(bound.get(PeerNetworkToken)))
   },
-  check: checkPort('internal'),
+  check: createPortCheck('internal'),
   start: async ({ services }) => {
     const network = services.get(PeerNetworkToken)
     const info = services.get(KernelInfo)

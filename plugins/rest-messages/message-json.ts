@@ -44,11 +44,11 @@ export function parseExact<Body = ExactMessage>(text: string): Body {
 }
 
 /** Like `JSON.stringify` for plain data, but writes a `bigint` with all of its digits. */
-export function exactJson(value: unknown): string {
+export function stringifyExact(value: unknown): string {
   if (typeof value === 'bigint') return String(value)
   if (typeof value !== 'object' || value === null) return JSON.stringify(value)
-  if (Array.isArray(value)) return `[${value.map(exactJson)}]`
-  return `{${Object.entries(value).map(([name, member]) => `${JSON.stringify(name)}:${exactJson(member)}`)}}`
+  if (Array.isArray(value)) return `[${value.map(stringifyExact)}]`
+  return `{${Object.entries(value).map(([name, member]) => `${JSON.stringify(name)}:${stringifyExact(member)}`)}}`
 }
 
 /** Clamps to the safe integer range, because clients send `Long.MAX_VALUE` to mean "no limit". */
@@ -98,7 +98,7 @@ export function encodeQuery(json: Infer<typeof QueryJson>, exact: ExactMessage, 
 /** Converts an encoded `Event` to JSON text. */
 export function eventJson(bytes: Buffer): string {
   const event = decodeMessage(Event, bytes)
-  return exactJson({
+  return stringifyExact({
     messageIdentifier: event.messageIdentifier,
     aggregateIdentifier: event.aggregateIdentifier,
     aggregateSequenceNumber: event.aggregateSequenceNumber,
@@ -118,7 +118,7 @@ export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): stri
     errorMessage: error,
     payload
   } = decodeMessage(codec, bytes)
-  return exactJson({
+  return stringifyExact({
     messageIdentifier,
     requestIdentifier,
     errorCode,

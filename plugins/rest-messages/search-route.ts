@@ -13,7 +13,7 @@ import {
   readTypedMap
 } from '../../src/wire/index.js'
 import { describeStream, errorEvent, eventStream, serverEvent } from './event-stream.js'
-import { exactJson } from './message-json.js'
+import { stringifyExact } from './message-json.js'
 import { METHODS } from './methods.js'
 
 /** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
@@ -121,5 +121,5 @@ function toServerEvent(response: Buffer): string {
     values.size === 0
       ? { deleted: true }
       : { sortValues: readTypedList(row, FIELDS.sort), value: Object.fromEntries(values) }
-  return serverEvent(exactJson({ idValues: readTypedList(row, FIELDS.id), ...content }), 'row')
+  return serverEvent(stringifyExact({ idValues: readTypedList(row, FIELDS.id), ...content }), 'row')
 }

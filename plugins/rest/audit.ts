@@ -1,4 +1,4 @@
-import { LogRateLimiter, networkOf } from '../../src/access/index.js'
+import { clientNetworkKey, LogRateLimiter } from '../../src/access/index.js'
 import { type Logger, type PropertyName, type Settings, systemClock } from '../../src/kernel/index.js'
 import { type IncomingRequest, requestPath } from './incoming-request.js'
 
@@ -29,7 +29,7 @@ export function requestAuditor(
   const byNetwork = new LogRateLimiter(systemClock)
   const byIdentity = new LogRateLimiter(systemClock)
   const limitedFields = (request: IncomingRequest) => {
-    if (!request.rights.isIdentified) return byNetwork.next(networkOf(request.ip))
+    if (!request.rights.isIdentified) return byNetwork.next(clientNetworkKey(request.ip))
     const fields = byIdentity.next(request.rights.identity.id)
     return fields && request.url.length <= LIMITED_PATH_MAX
       ? { ...maskedParameters(request), ...fields }

@@ -1,7 +1,7 @@
 import { type AddressInfo, isIPv6 } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
-import { ConnectionLimit, connectionBudget, type HttpRoute } from '../../src/wire/index.js'
+import { ConnectionLimit, type HttpRoute, maxConnectionsForPort } from '../../src/wire/index.js'
 import { createHttpServer, type HttpServer, type HttpServerOptions } from './http-server.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
@@ -77,7 +77,7 @@ export class HttpListener implements MetricsSource {
     // Any connection may be evicted, because an HTTP client simply reconnects.
     this.#limit = new ConnectionLimit(
       app.server,
-      Math.min(this.options.connectionsMax, connectionBudget('http'))
+      Math.min(this.options.connectionsMax, maxConnectionsForPort('http'))
     )
     this.options.tls?.follow(app.server as unknown as TlsServer)
     try {

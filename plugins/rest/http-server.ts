@@ -11,7 +11,7 @@ import {
   type PortTls
 } from '../../src/wire/index.js'
 import { rejectCrossOriginMutation } from './access/cross-origin.js'
-import { type Guard, recheckAfterBody } from './access/guard.js'
+import { type Guard, reauthorizeAfterBody } from './access/guard.js'
 import { checkHostHeader } from './access/host-check.js'
 import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
@@ -127,7 +127,7 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
     limits.limitBody(request.raw, incoming(request).rights)
     done(null, payload)
   })
-  app.addHook('preHandler', async request => recheckAfterBody(incoming(request)))
+  app.addHook('preHandler', async request => reauthorizeAfterBody(incoming(request)))
   // Close the connection, or Node would read the rest of an unwanted chunked body, however long it is.
   app.addHook('onSend', ({ raw, headers }, reply, payload, done) => {
     if (!raw.complete && headers['transfer-encoding'] !== undefined) reply.header('Connection', 'close')

@@ -15,12 +15,12 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { journalDirectory } from '../../src/storage/index.js'
+import { resolveJournalDirectory } from '../../src/storage/index.js'
 import {
   AccessGate,
   activeAccessGate,
   BrowserPages,
-  checkPort,
+  createPortCheck,
   HttpEndpoint,
   type HttpRoute,
   HttpRoutes,
@@ -29,7 +29,7 @@ import {
   Tls
 } from '../../src/wire/index.js'
 import { createGuard } from './access/guard.js'
-import { callerRoute, loginRoutes, plainLoginPage } from './access/login-routes.js'
+import { currentUserRoute, loginRoutes, plainLoginPage } from './access/login-routes.js'
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
 import { logSecuritySettings } from './audit.js'
@@ -59,7 +59,7 @@ export default definePlugin({
     services.bind(DashboardAddress, () => ({}))
     services.bind(HttpEndpoint, () => ({}))
   },
-  check: checkPort('http'),
+  check: createPortCheck('http'),
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options
@@ -101,7 +101,7 @@ export default definePlugin({
       ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? swaggerRoutes() : []),
       ...rootRoutes(product, contextPath, pages),
       versionRoute(common),
-      callerRoute(),
+      currentUserRoute(),
       ...(gate === undefined ? [] : loginRoutes(pages ?? plainLoginPage(product), gate, sessions)),
       ...services.all(HttpRoutes).flatMap(contribution => contribution.routes)
     ]
@@ -192,6 +192,6 @@ function storeDirectories(settings: Settings, administration: Administration): R
         [`${context}-snapshot`, state] as const
       ]),
     ['state', state],
-    ['journal', journalDirectory(settings)]
+    ['journal', resolveJournalDirectory(settings)]
   ])
 }

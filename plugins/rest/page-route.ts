@@ -47,7 +47,7 @@ export function rootRoutes(
       handle(request) {
         const headers = { 'Cache-Control': 'no-store' }
         if (!isBrowser(request) || pages === undefined) return { headers, body }
-        const base = relativeBase(request)
+        const base = relativeUrlPrefix(request)
         return base === '' ? pageResponse(pages.policy, pages.start()) : redirect(base, headers)
       }
     })
@@ -84,7 +84,7 @@ export function redirect(location: string, headers: Readonly<Record<string, stri
 }
 
 /** Returns the prefix for relative URLs. It is `axon/` if the start page is requested as `/axon` (no trailing slash), otherwise ''. */
-export function relativeBase(request: { readonly url: string }): string {
+export function relativeUrlPrefix(request: { readonly url: string }): string {
   const last = requestPath(request).split('/').at(-1)
   return last ? `${last}/` : ''
 }

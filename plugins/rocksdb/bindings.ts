@@ -54,6 +54,6 @@ export const BINDINGS: readonly Binding[] = [
   }
 ]
 
-export function bindingNamed(name: string): Binding | undefined {
+export function findBindingByName(name: string): Binding | undefined {
   return BINDINGS.find(binding => binding.name === name)
 }

@@ -1,6 +1,6 @@
 import semver from 'semver'
 import { REPLACE_ADVICE } from '../../src/storage/index.js'
-import { BINDINGS, type Binding, bindingNamed } from './bindings.js'
+import { BINDINGS, type Binding, findBindingByName } from './bindings.js'
 import { describeBinding, type InstalledBinding } from './installed-binding.js'
 import type { ProbeResult } from './probe.js'
 import type { StoreMarker } from './store-marker.js'
@@ -39,7 +39,7 @@ export async function chooseBinding(options: ChooseBindingOptions): Promise<Bind
 
 function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding[] {
   if (setting !== 'auto') {
-    const forced = bindingNamed(setting)
+    const forced = findBindingByName(setting)
     if (forced !== undefined) return [forced]
     throw new Error(
       `myelin.storage.engine=${setting} is not a known engine: use one of auto, ${BINDINGS.map(({ name }) => name).join(', ')}`

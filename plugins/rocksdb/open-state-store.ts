@@ -11,7 +11,7 @@ import {
   findInstalledBinding,
   type InstalledBinding
 } from './installed-binding.js'
-import { probe } from './probe.js'
+import { probeBinding } from './probe.js'
 import { ProbeCache } from './probe-cache.js'
 import { currentRuntime, describeRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
@@ -112,7 +112,7 @@ async function choose(
       return known?.works === false && engine !== 'auto' ? undefined : known
     },
     store: (installed, result) => cache.store(installed, result),
-    probe: installed => probe(installed, directory)
+    probe: installed => probeBinding(installed, directory)
   }
   const { installed, skipped } = await chooseBinding({
     directory,

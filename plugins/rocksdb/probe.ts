@@ -74,7 +74,7 @@ run().then(() => process.exit(0), error => { console.error((error.cause || error
  * Tests a binding in a child process, because an incompatible binding can abort the process without a catchable error. The test runs inside
  * the store's `directory`, because a temporary directory may be on another disk or not writable.
  */
-export async function probe(installed: InstalledBinding, directory: string): Promise<ProbeResult> {
+export async function probeBinding(installed: InstalledBinding, directory: string): Promise<ProbeResult> {
   // A single executable application always runs the server, regardless of its arguments, so it cannot run the probe script.
   if (isSea()) {
     return { works: false, why: 'it cannot be probed from a single executable application', isFinal: false }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../../src/storage/index.js'
-import { type BindingName, bindingNamed, type EngineFamily } from './bindings.js'
+import { type BindingName, type EngineFamily, findBindingByName } from './bindings.js'
 import { corruptStoreError } from './engine-errors.js'
 
 /** The content of `store.json`, which records the engine that owns a directory. It is read before any engine is loaded. */
@@ -76,7 +76,7 @@ function validate(
   }
   const isComplete =
     (family === 'rocksdb' || family === 'leveldb') &&
-    (binding === RETIRED_BINDING || bindingNamed(binding ?? '') !== undefined) &&
+    (binding === RETIRED_BINDING || findBindingByName(binding ?? '') !== undefined) &&
     typeof bindingVersion === 'string' &&
     typeof isInitialized === 'boolean'
   if (!isComplete) throw unreadableError(directory)

@@ -1,5 +1,5 @@
 import { type Findings, reasonOf, type Settings } from '../../src/kernel/index.js'
-import { criticalCertificates, daysLeft, isExpiring } from './expiry.js'
+import { criticalCertificates, daysUntilExpiry, isExpiring } from './expiry.js'
 import { formatDate } from './material/key-pair.js'
 import { parseMaterial, readFiles } from './material/material.js'
 import { subjectOf } from './material/names.js'
@@ -14,7 +14,7 @@ export async function checkTlsFiles(settings: Settings): Promise<Findings> {
       const material = await parseMaterial(config, await readFiles(config), nowMs)
       for (const certificate of criticalCertificates(material)) {
         const what = certificate === material.certificate ? 'Certificate' : 'Trusted CA'
-        const life = `valid until ${formatDate(certificate.validTo)} (${daysLeft(certificate, nowMs)} days)`
+        const life = `valid until ${formatDate(certificate.validTo)} (${daysUntilExpiry(certificate, nowMs)} days)`
         findings[isExpiring(certificate, nowMs) ? 'warnings' : 'notes'].push(
           `${what} for port ${config.port}: ${subjectOf(certificate)}, ${life}`
         )

@@ -2,14 +2,14 @@ import type { X509Certificate } from 'node:crypto'
 import { type Clock, counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
 import { expiryMs, formatDate } from './material/key-pair.js'
 import type { TlsMaterial } from './material/material.js'
-import { issuerOf, namesOf } from './material/names.js'
-import type { ServedPort } from './served-port.js'
+import { certificateHosts, issuerOf } from './material/names.js'
+import type { TlsPortState } from './tls-port-state.js'
 
 const DAY_MS = 24 * 60 * 60_000
 const WARNING_MS = 30 * DAY_MS
 
 /** Returns the number of whole days until the certificate expires; negative once it has expired. */
-export function daysLeft(certificate: X509Certificate, nowMs: number): number {
+export function daysUntilExpiry(certificate: X509Certificate, nowMs: number): number {
   return Math.floor((expiryMs(certificate) - nowMs) / DAY_MS)
 }
 
@@ -26,13 +26,13 @@ export function criticalCertificates({ certificate, authority }: TlsMaterial): r
 }
 
 /** Creates the `tls` component of /actuator/health. It describes the certificates in use, which may differ from those on disk. */
-export function tlsHealth(tls: { readonly ports: readonly ServedPort[] }, clock: Clock): HealthCheck {
+export function tlsHealth(tls: { readonly ports: readonly TlsPortState[] }, clock: Clock): HealthCheck {
   return {
     name: 'tls',
     check: () => {
       const nowMs = clock.now()
-      const isHealthy = ({ material, refusal }: ServedPort) =>
-        refusal === undefined &&
+      const isHealthy = ({ material, reloadError }: TlsPortState) =>
+        reloadError === undefined &&
         !criticalCertificates(material).some(certificate => isExpiring(certificate, nowMs))
       const details = Object.fromEntries(tls.ports.map(port => [port.config.port, describe(port, nowMs)]))
       return { status: tls.ports.every(isHealthy) ? 'UP' : 'WARN', details }
@@ -40,16 +40,16 @@ export function tlsHealth(tls: { readonly ports: readonly ServedPort[] }, clock:
   }
 }
 
-export function tlsMetrics(tls: { readonly ports: readonly ServedPort[] }, clock: Clock): MetricsSource {
+export function tlsMetrics(tls: { readonly ports: readonly TlsPortState[] }, clock: Clock): MetricsSource {
   return {
     *measurements() {
-      for (const { config, material, handshakes, refusal } of tls.ports) {
+      for (const { config, material, handshakes, reloadError } of tls.ports) {
         const tags = { port: config.port }
         const days = (expiryMs(material.certificate) - clock.now()) / DAY_MS
         yield gauge('myelin.tls.certificate.days', 'Days until the certificate expires', days, tags)
         const isRefused =
           '1 if updated certificate files were rejected as invalid or inconsistent, otherwise 0'
-        yield gauge('myelin.tls.certificate.refused', isRefused, refusal === undefined ? 0 : 1, tags)
+        yield gauge('myelin.tls.certificate.refused', isRefused, reloadError === undefined ? 0 : 1, tags)
         const failed = 'Failed TLS handshakes'
         yield counter('myelin.tls.handshakes.failed', failed, handshakes.failures, tags)
       }
@@ -57,13 +57,13 @@ export function tlsMetrics(tls: { readonly ports: readonly ServedPort[] }, clock
   }
 }
 
-function describe({ material: { certificate, authority }, refusal }: ServedPort, nowMs: number) {
+function describe({ material: { certificate, authority }, reloadError }: TlsPortState, nowMs: number) {
   return {
-    names: namesOf(certificate),
+    names: certificateHosts(certificate),
     issuer: issuerOf(certificate),
     validUntil: formatDate(certificate.validTo),
-    daysLeft: daysLeft(certificate, nowMs),
+    daysLeft: daysUntilExpiry(certificate, nowMs),
     ...(authority && { authoritiesUntil: formatDate(authority.validTo) }),
-    ...(refusal !== undefined && { refused: refusal })
+    ...(reloadError !== undefined && { refused: reloadError })
   }
 }

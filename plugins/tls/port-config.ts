@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { httpClientAuth, nodeIdentity, type PropertyName, type Settings } from '../../src/kernel/index.js'
-import { type TlsPort, tlsEnabledBy } from '../../src/wire/index.js'
+import { findTlsEnablingProperty, type TlsPort } from '../../src/wire/index.js'
 import type { ConfiguredFile } from './material/configured-file.js'
 import type { CertificatePurpose } from './material/key-pair.js'
 import type { KeyStoreFile } from './material/key-store.js'
@@ -31,7 +31,7 @@ const SSL = 'axoniq.axonserver.ssl'
 
 /** Returns a port's TLS configuration, or undefined if the port does not use TLS. Throws if a required property is missing. */
 export function portConfig(settings: Settings, port: TlsPort): PortConfig | undefined {
-  const demand = tlsEnabledBy(settings, port)
+  const demand = findTlsEnablingProperty(settings, port)
   if (demand === undefined) return undefined
   const { advertisedHost, internalAdvertisedHost } = nodeIdentity(settings, hostname())
   if (port === 'internal')

@@ -1,12 +1,12 @@
 import { type Clock, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
-import { criticalCertificates, daysLeft, isExpiring } from './expiry.js'
+import { criticalCertificates, daysUntilExpiry, isExpiring } from './expiry.js'
 import { formatDate } from './material/key-pair.js'
 import { type FileContents, parseMaterial, readFiles } from './material/material.js'
 import { subjectOf } from './material/names.js'
-import type { ServedPort } from './served-port.js'
+import type { TlsPortState } from './tls-port-state.js'
 
 export interface CertificateReloaderOptions {
-  readonly ports: readonly ServedPort[]
+  readonly ports: readonly TlsPortState[]
   readonly clock: Clock
   readonly log: Logger
   /** The polling interval; 0 disables polling. */
@@ -22,7 +22,7 @@ const REMINDER_MS = 24 * 60 * 60_000
  */
 export class CertificateReloader {
   readonly #timer: Timer | undefined
-  readonly #remindedMs = new Map<ServedPort, number>()
+  readonly #remindedMs = new Map<TlsPortState, number>()
   #isPolling = false
 
   constructor(private readonly options: CertificateReloaderOptions) {
@@ -45,13 +45,13 @@ export class CertificateReloader {
     this.#remind()
   }
 
-  async #renew(port: ServedPort): Promise<void> {
+  async #renew(port: TlsPortState): Promise<void> {
     const { log, clock } = this.options
     const { config, material: served } = port
     try {
       const files = await readFiles(config)
       if (isSame(files, served.files)) {
-        port.refusal = undefined
+        port.reloadError = undefined
         return
       }
       const material = await parseMaterial(config, files, clock.now())
@@ -64,8 +64,8 @@ export class CertificateReloader {
       for (const warning of warnings) log.warn({ port: config.port }, warning)
     } catch (error) {
       const reason = reasonOf(error)
-      if (reason === port.refusal) return
-      port.refusal = reason
+      if (reason === port.reloadError) return
+      port.reloadError = reason
       log.warn(
         { port: config.port, reason, validUntil: formatDate(served.certificate.validTo) },
         'rejected the updated certificate files; serving the previous certificate until they are valid'
@@ -81,7 +81,7 @@ export class CertificateReloader {
       const isDue = nowMs - (this.#remindedMs.get(port) ?? Number.NEGATIVE_INFINITY) >= REMINDER_MS
       if (!isDue || certificate === undefined) continue
       this.#remindedMs.set(port, nowMs)
-      const days = daysLeft(certificate, nowMs)
+      const days = daysUntilExpiry(certificate, nowMs)
       const fields = {
         port: port.config.port,
         name: subjectOf(certificate),

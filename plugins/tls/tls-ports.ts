@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, type Settings, token } from '../../src/kernel/index.js'
-import { type PortTls, type Tls, type TlsPort, tlsEnabledBy } from '../../src/wire/index.js'
+import { findTlsEnablingProperty, type PortTls, type Tls, type TlsPort } from '../../src/wire/index.js'
 import { dial } from './dial.js'
 import { parseMaterial, readFiles } from './material/material.js'
 import { type PortConfig, portConfig } from './port-config.js'
 import { CertificateReloader } from './renewal.js'
-import { ServedPort } from './served-port.js'
+import { TlsPortState } from './tls-port-state.js'
 
 export interface TlsPortsOptions {
   readonly clock: Clock
@@ -15,12 +15,12 @@ export interface TlsPortsOptions {
 
 /** Manages all TLS ports of this node. */
 export class TlsPorts implements Tls {
-  #ports: ReadonlyMap<TlsPort, ServedPort> = new Map()
+  #ports: ReadonlyMap<TlsPort, TlsPortState> = new Map()
   #renewal: CertificateReloader | undefined
 
   constructor(private readonly options: TlsPortsOptions) {}
 
-  get ports(): readonly ServedPort[] {
+  get ports(): readonly TlsPortState[] {
     return [...this.#ports.values()]
   }
 
@@ -30,7 +30,7 @@ export class TlsPorts implements Tls {
     const ports = configs.map(async config => {
       const material = await parseMaterial(config, await readFiles(config), clock.now())
       for (const warning of material.warnings) log.warn({ port: config.port }, warning)
-      return [config.port, new ServedPort(config, material, { clock, log })] as const
+      return [config.port, new TlsPortState(config, material, { clock, log })] as const
     })
     this.#ports = new Map(await Promise.all(ports))
     if (ports.length > 0) adviseNewerNode(log)
@@ -67,7 +67,7 @@ export const TlsPortsToken = token<TlsPorts>('tls/TlsPorts@1')
 
 /** Returns whether the settings enable TLS for gRPC or HTTP. */
 export function isTlsEnabled(settings: Settings): boolean {
-  return (['grpc', 'http'] as const).some(port => tlsEnabledBy(settings, port) !== undefined)
+  return (['grpc', 'http'] as const).some(port => findTlsEnablingProperty(settings, port) !== undefined)
 }
 
 /** Returns the configuration of every port that uses TLS. Throws if a required property is missing. */

@@ -58,7 +58,7 @@ export function applyAccessChange(
 }
 
 /** Removes all grants for a deleted context, so that they do not apply to a future context with the same name. */
-export function withoutContext(state: AccessState, context: string): AccessState {
+export function removeContextGrants(state: AccessState, context: string): AccessState {
   const remaining = <T extends { readonly grants: Grants }>(record: T): T =>
     record.grants.some(grant => grant.context === context)
       ? { ...record, grants: record.grants.filter(grant => grant.context !== context) }

@@ -2,10 +2,10 @@ import type { Clock, Logger } from '../kernel/index.js'
 import {
   type AccessGate,
   type Credentials,
-  type HeldCall,
   type Identity,
   OPERATIONS,
   type Operation,
+  type RevocableCall,
   ServerError
 } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
@@ -14,11 +14,11 @@ import { AccountIndex } from './account-index.js'
 import { AuthenticationCache } from './authentication-cache.js'
 import type { Authenticator } from './authenticator.js'
 import { AuthenticatorChain } from './authenticator-chain.js'
+import { clientNetworkKey } from './client-network-key.js'
 import { allows, formatGrants, type Grants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
 import { LoginBackoff } from './login-backoff.js'
 import { NetworkBackoff } from './network-backoff.js'
-import { networkOf } from './network-of.js'
 import { PasswordCache } from './password-cache.js'
 import type { Passwords } from './passwords.js'
 
@@ -46,10 +46,10 @@ export type RefusalReason =
 /** Authenticates and authorizes callers, using the cluster's applications and users and this node's authenticators. */
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
-  readonly authenticated: AuthenticationCache
+  readonly authenticationCache: AuthenticationCache
   readonly #loginBackoff: LoginBackoff
   readonly #networkBackoff: NetworkBackoff
-  readonly #held = new Set<HeldCall>()
+  readonly #watchedCalls = new Set<RevocableCall>()
   /** Rate-limits log lines about unauthenticated callers. It is a separate limiter so that a flood of them cannot hide other rejections. */
   readonly #unauthenticatedLog: LogRateLimiter
   /** Rate-limits log lines about authenticated callers that lack a permission. */
@@ -64,7 +64,7 @@ export class AccessControl implements AccessGate {
     this.#unauthorizedLog = new LogRateLimiter(options.clock)
     this.#passwordCache = new PasswordCache(options.clock, options.loginTtlMs)
     const chain = new AuthenticatorChain(options.authenticators ?? [], options.clock, options.audit)
-    this.authenticated = new AuthenticationCache(chain, options.clock, options.loginTtlMs)
+    this.authenticationCache = new AuthenticationCache(chain, options.clock, options.loginTtlMs)
     this.#index = new AccountIndex(options.state())
   }
 
@@ -73,16 +73,16 @@ export class AccessControl implements AccessGate {
   }
 
   /** Number of open calls that are tracked so that they can be terminated if the caller loses permission. */
-  get held(): number {
-    return this.#held.size
+  get watchedCallCount(): number {
+    return this.#watchedCalls.size
   }
 
   identify(credentials: Credentials): Identity | Promise<Identity> {
-    const { authenticated } = this
+    const { authenticationCache } = this
     const result =
-      authenticated.cached(credentials) ??
+      authenticationCache.cached(credentials) ??
       this.#application(credentials) ??
-      authenticated.authenticate(credentials)
+      authenticationCache.authenticate(credentials)
     if (result instanceof Promise)
       return result.then(identity => identity ?? this.#rejectUnauthenticated(credentials))
     return result ?? this.#rejectUnauthenticated(credentials)
@@ -94,7 +94,7 @@ export class AccessControl implements AccessGate {
       throw this.#reject('wrong password', { from }, 'Invalid user name or password')
     const user = this.#accounts().user(name)
     // Failures are counted per network, so that guesses from elsewhere cannot lock the user out.
-    const network = networkOf(from)
+    const network = clientNetworkKey(from)
     const key = `${name} from ${network}`
     const checkBackoff = () => {
       const waitMs = Math.max(this.#loginBackoff.waitMs(key), this.#networkBackoff.waitMs(network, key))
@@ -105,12 +105,12 @@ export class AccessControl implements AccessGate {
     // Check the backoff before the caches; otherwise a cached password could be guessed at full speed.
     checkBackoff()
     const request = { user: name, password, from }
-    const cached = user === undefined ? this.authenticated.cached(request) : undefined
+    const cached = user === undefined ? this.authenticationCache.cached(request) : undefined
     if (cached !== undefined) return cached
     if (user !== undefined && this.#passwordCache.has(key, password, user.shown)) return user
     const isVerified = await this.options.passwords.verify(password, user?.shown)
     // The slow hash runs first, so that it also throttles guessing against the authenticators. They never see a registered user's password.
-    const external = user === undefined ? await this.authenticated.authenticate(request) : undefined
+    const external = user === undefined ? await this.authenticationCache.authenticate(request) : undefined
     // Check the backoff again after waiting; otherwise an attacker could test many passwords concurrently.
     checkBackoff()
     if (isVerified || external !== undefined) {
@@ -137,24 +137,24 @@ export class AccessControl implements AccessGate {
 
   /** Returns the identity's current grants, or undefined if the identity is no longer valid. */
   grantsOf(identity: Identity): Grants | undefined {
-    return (identity.roles === undefined ? this.#accounts() : this.authenticated).grantsOf(identity)
+    return (identity.roles === undefined ? this.#accounts() : this.authenticationCache).grantsOf(identity)
   }
 
   rolesOf(identity: Identity): readonly string[] {
     return formatGrants(this.grantsOf(identity) ?? [])
   }
 
-  hold(call: HeldCall): () => void {
-    this.#held.add(call)
-    return () => void this.#held.delete(call)
+  hold(call: RevocableCall): () => void {
+    this.#watchedCalls.add(call)
+    return () => void this.#watchedCalls.delete(call)
   }
 
   /** Terminates open calls whose callers are no longer authorized. Must be called after every change to applications or users. */
   changed(): void {
-    for (const call of [...this.#held]) {
+    for (const call of [...this.#watchedCalls]) {
       const { identity, operation, context } = call
       if (this.may(identity, operation, context)) continue
-      this.#held.delete(call)
+      this.#watchedCalls.delete(call)
       call.refuse(this.#permissionError(identity, operation, context))
     }
   }
@@ -162,8 +162,8 @@ export class AccessControl implements AccessGate {
   /** Revalidates the caller of each open call, and terminates the call if the authenticators reject the caller. Run every few seconds. */
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
-    for (const { identity } of this.#held) if (identity.roles !== undefined) identities.add(identity)
-    await Promise.all([...identities].map(identity => this.authenticated.recheck(identity)))
+    for (const { identity } of this.#watchedCalls) if (identity.roles !== undefined) identities.add(identity)
+    await Promise.all([...identities].map(identity => this.authenticationCache.recheck(identity)))
     if (identities.size > 0) this.changed()
   }
 
@@ -210,7 +210,9 @@ export class AccessControl implements AccessGate {
     this.refusals.set(reason, (this.refusals.get(reason) ?? 0) + 1)
     const { user = '<anonymous>', from } = fields
     const line =
-      from === undefined ? this.#unauthorizedLog.next(user) : this.#unauthenticatedLog.next(networkOf(from))
+      from === undefined
+        ? this.#unauthorizedLog.next(user)
+        : this.#unauthenticatedLog.next(clientNetworkKey(from))
     if (line !== undefined)
       this.options.audit.warn({ ...fields, ...line }, `[${user}] access denied: ${reason}`)
     return new ServerError(code, message, { cause: reason })

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Clock, lruCache } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
 import type { AuthenticationInput, AuthenticationResult, AuthenticatorChain } from './authenticator-chain.js'
+import { clientNetworkKey } from './client-network-key.js'
 import { type Grants, parseGrants } from './grants.js'
-import { networkOf } from './network-of.js'
 import { NetworkQuota } from './network-quota.js'
 
 interface Caller {
@@ -61,8 +61,8 @@ export class AuthenticationCache {
     const key = this.#keyOf(request)
     const pending = this.#pending.get(key)
     if (pending !== undefined) {
-      this.waiting.check(networkOf(from))
-      return this.waiting.count(networkOf(from), pending)
+      this.waiting.check(clientNetworkKey(from))
+      return this.waiting.count(clientNetworkKey(from), pending)
     }
     const store = (result: AuthenticationResult | undefined) => result && this.#store(key, request, result)
     const result = this.chain.authenticate(request)

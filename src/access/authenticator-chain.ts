@@ -2,9 +2,9 @@ import { type Clock, type Logger, TIMED_OUT, withTimeout } from '../kernel/index
 import { type Identity, ServerError } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AuthenticationRequest, Authenticator, Principal } from './authenticator.js'
+import { clientNetworkKey } from './client-network-key.js'
 import { formatGrants, parseGrants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
-import { networkOf } from './network-of.js'
 import { NetworkQuota } from './network-quota.js'
 
 export type AuthenticationInput = Omit<AuthenticationRequest, 'signal'>
@@ -63,7 +63,7 @@ export class AuthenticatorChain {
   }
 
   #runOne({ authenticator, pending }: Link, request: AuthenticationInput) {
-    const network = networkOf(request.from)
+    const network = clientNetworkKey(request.from)
     pending.check(network)
     const timeout = new AbortController()
     try {

@@ -3,7 +3,12 @@ export {
   type SaveApplicationRequest,
   type SaveUserRequest
 } from './access-administration.js'
-export { type AccessChange, applyAccessChange, findApplication, withoutContext } from './access-change.js'
+export {
+  type AccessChange,
+  applyAccessChange,
+  findApplication,
+  removeContextGrants
+} from './access-change.js'
 export { AccessControl, type AccessControlOptions, type RefusalReason } from './access-control.js'
 export {
   type AccessState,
@@ -12,6 +17,7 @@ export {
 } from './access-records.js'
 export { hashToken, newToken, toStoredToken } from './access-token.js'
 export { type AuthenticationRequest, Authenticator, type Principal } from './authenticator.js'
+export { clientNetworkKey } from './client-network-key.js'
 export {
   formatGrants,
   type Grants,
@@ -19,6 +25,5 @@ export {
   parseGrants
 } from './grants.js'
 export { LogRateLimiter } from './log-rate-limiter.js'
-export { networkOf } from './network-of.js'
 export { rejectOwnAccountChange, requireRemainingAdministrator } from './own-account.js'
 export { Passwords } from './passwords.js'

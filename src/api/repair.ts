@@ -81,7 +81,7 @@ export const QuarantineStatus = Type.Object({
 })
 export type QuarantineStatus = Infer<typeof QuarantineStatus>
 
-export const RestoredEntry = Type.Object({
+export const QuarantineRestoreResult = Type.Object({
   context: ContextName,
   dcb: Type.Boolean(),
   events: Type.Int64({ description: 'Number of events restored' }),
@@ -96,4 +96,4 @@ export const RestoredEntry = Type.Object({
     )
   )
 })
-export type RestoredEntry = Infer<typeof RestoredEntry>
+export type QuarantineRestoreResult = Infer<typeof QuarantineRestoreResult>

@@ -9,7 +9,7 @@ export interface StartRequest {
   readonly explain: boolean
 }
 
-export interface CheckResult {
+export interface ConfigCheckResult {
   readonly text: string
   readonly exitCode: number
 }
@@ -23,7 +23,7 @@ export interface CliEnvironment {
   /** Runs the server until it is stopped, and resolves with the exit code. */
   startServer(request: StartRequest): Promise<number>
   /** Validates the configuration as startup would. If given, `file` is read instead of the default locations. */
-  checkServer(argv: readonly string[], file: string | undefined): Promise<CheckResult>
+  checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult>
   /** The commands of built-in plugins. */
   readonly commands: readonly NamedCommand[]
   /** Reads the configuration and lists the commands of the plugins in `myelin.plugins`. */

@@ -9,8 +9,8 @@ export type { NamedCommand } from './cli-command.js'
 /** @public Used by scripts/generators/command-line.mjs. The tag is needed because knip cannot detect that use. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
 export type {
-  CheckResult,
   CliEnvironment,
+  ConfigCheckResult,
   StartRequest
 } from './environment.js'
 export { restrictFilePermissions, warnIfDataIsWorldReadable } from './file-permissions.js'

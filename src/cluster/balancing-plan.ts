@@ -4,7 +4,7 @@ import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
 /** Creates a `BalancingPlan` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
-export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
+export function createBalancingPlan(cluster: Cluster, node: string): BalancingPlan {
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)
     return record !== undefined && balancedIn(record).some(one => isSameProcessor(one, processor))

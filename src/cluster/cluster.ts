@@ -93,12 +93,18 @@ export class Cluster {
 
   /** The split brain that this node has detected, if any. In a split brain, a node belongs to one cluster but is also listed by another. */
   get split(): SplitBrainObservation | undefined {
-    const { rival, isSuspended } = this.bootstrapGuard
-    const { rivals } = this.#components.fence
-    if (rival === undefined && !isSuspended)
-      return rivals.length === 0 ? undefined : { rivals, strays: rivals, suspendedCluster: undefined }
+    const { otherClusterNode, isSuspended } = this.bootstrapGuard
+    const { otherClusterNodes } = this.#components.fence
+    if (otherClusterNode === undefined && !isSuspended)
+      return otherClusterNodes.length === 0
+        ? undefined
+        : { otherClusterNodes, disputedNodes: otherClusterNodes, suspendedCluster: undefined }
     const suspendedCluster = isSuspended ? this.admin.metadata.cluster : undefined
-    return { rivals: rival === undefined ? [] : [rival], strays: [this.router.node], suspendedCluster }
+    return {
+      otherClusterNodes: otherClusterNode === undefined ? [] : [otherClusterNode],
+      disputedNodes: [this.router.node],
+      suspendedCluster
+    }
   }
 
   /** Recovers the node's state from disk: first the metadata, then every local replica. */

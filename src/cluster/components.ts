@@ -6,9 +6,9 @@ import { AddressRelocator } from './membership/address-relocator.js'
 import { BootstrapGuard } from './membership/bootstrap-guard.js'
 import { Joiner } from './membership/joiner.js'
 import { LocalNodeRecord } from './membership/local-node-record.js'
+import { PeerTopologyUpdater } from './membership/peer-topology-updater.js'
 import { MembershipReconciler } from './membership/reconciler.js'
 import { Rejoiner } from './membership/rejoiner.js'
-import { Topology } from './membership/topology.js'
 import { AdminGroup } from './metadata/admin-group.js'
 import type { RecoveryDecision } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
@@ -103,7 +103,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     changes,
     changed: () => topology.update()
   })
-  const topology = new Topology({ ...common, relocation })
+  const topology = new PeerTopologyUpdater({ ...common, relocation })
   const ownRecord = new LocalNodeRecord({ ...common, changes, isMoving: () => relocation.isMoving })
   // A node that has lost its journal must not act under its old member id, even though the metadata still lists that id.
   const ownName = () => (admin.isJournalLost ? undefined : ownRecord.current?.name)
@@ -157,7 +157,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
   })
   const reconciler: MembershipReconciler = new MembershipReconciler({
     ...common,
-    needed: (context, actual) => retention.guard.needed(context, actual),
+    lastCopyHolders: (context, actual) => retention.guard.lastCopyHolders(context, actual),
     oldEventsHeld: context => retention.guard.oldEventsHeld(context),
     report: revisions => changes.send({ kind: 'settled', revisions })
   })

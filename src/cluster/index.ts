@@ -7,8 +7,7 @@ export {
   type PendingChange,
   type RemovalOptions
 } from './administration.js'
-export { balancingPlan } from './balancing-plan.js'
-export { clientNodes } from './client-nodes.js'
+export { createBalancingPlan } from './balancing-plan.js'
 export { Cluster } from './cluster.js'
 export { ClusterAdministration } from './cluster-administration.js'
 export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor.js'
@@ -17,12 +16,13 @@ export { autocluster, FormationStatus } from './membership/autocluster.js'
 export type { BootstrapGuard } from './membership/bootstrap-guard.js'
 export type { JoinOptions } from './membership/joiner.js'
 export { RecoveryFile } from './membership/recovery-file.js'
+export { createMessagingPeers } from './messaging-peers.js'
 export { BackedUpMetadata, toSingleNodePosition } from './metadata/backed-up-metadata.js'
 export {
-  DELETED_EVENTS,
-  DELETES_LAST_COPY,
+  DELETED_EVENTS_PROPERTY,
+  DELETES_LAST_COPY_PROPERTY,
   ignoredProperties,
-  RETENTION_TIME
+  RETENTION_TIME_PROPERTY
 } from './metadata/context-properties.js'
 export { scheduleContextScan } from './metadata/context-scan.js'
 export { MarkerFiles } from './metadata/marker-files.js'

@@ -6,8 +6,8 @@ import { clusterIdAt } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import {
   assignNewClusterId,
+  describeOpenedGroups,
   forceSingleNodeCluster,
-  listLogs,
   type SurvivorDecision
 } from './recovery/survivor.js'
 
@@ -63,7 +63,7 @@ export class Startup {
       topology.abandon(lostCluster, randomId())
       fence.forget()
       rejoiner.stop()
-      const logs = listLogs(admin.metadata, this.options)
+      const logs = describeOpenedGroups(admin.metadata, this.options)
       await checkpointer.stop()
       await local.close()
       await consensus.stop(ADMIN_GROUP)
@@ -128,7 +128,7 @@ export class Startup {
     // those nodes would leave the cluster.
     link.setCluster(isSurvivor ? newId : oldId)
     const position = checkpoint?.position
-    const isLost = position !== undefined && consensus.recoveredLog.isLost(ADMIN_GROUP, position)
+    const isLost = position !== undefined && consensus.recoveredLog.hasLostVotes(ADMIN_GROUP, position)
     await admin.open(
       checkpoint,
       logs.find(({ group }) => group === ADMIN_GROUP),

@@ -15,7 +15,7 @@ export type { AppendResult } from './core/feature.js'
 export { findPlaceholderTokens } from './core/integrity/placeholders.js'
 export type { RecoverableEvents, RepairDirectory } from './core/integrity/repair-directories.js'
 export type { RepairSources } from './core/integrity/repairable-files.js'
-export { formatRanges, joinRanges, subtractRanges } from './core/integrity/token-ranges.js'
+export { formatRanges, mergeRanges, subtractRanges } from './core/integrity/token-ranges.js'
 export { Sequencer } from './core/ports.js'
 export { BACKUP_CONTEXT_ID, PreservedState } from './core/preserved/preserved-state.js'
 export type { LastEvent } from './core/preserved/preserved-stores.js'
@@ -24,7 +24,7 @@ export type { EventTracker } from './core/read/event-tracker.js'
 export type { QuarantineEntry, QuarantineReason } from './core/removal/quarantine.js'
 export type { QuarantinedEvents, QuarantinedRange } from './core/removal/quarantined-events.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
-export { type MatchedEvent, selectionBytesMax } from './core/tags/criteria.js'
+export { estimateSelectionMemoryBytes, type MatchedEvent } from './core/tags/criteria.js'
 export { PayloadTransfer } from './core/transfer/payload-transfer.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
 export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-request.js'
@@ -35,9 +35,9 @@ export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'
 export type { TimeWatermark } from './features/retention/retention-entries.js'
 export {
+  firstTokenOfCheckpoint,
   type RetentionProgress,
-  retentionFeature,
-  savedFirstToken
+  retentionFeature
 } from './features/retention/retention-feature.js'
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { snapshotFeature } from './features/snapshots/snapshot-feature.js'

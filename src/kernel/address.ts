@@ -5,16 +5,16 @@ const PORT_MAX = 65_535
 const HOST_NAME = /^[\p{L}\p{N}_-]+(\.[\p{L}\p{N}_-]+)*\.?$/u
 
 /** The formats that `parseAddress` accepts, for use in error messages. */
-export const ADDRESS_FORMS = 'host, host:port or [IPv6 address]:port'
+export const ADDRESS_FORMATS = 'host, host:port or [IPv6 address]:port'
 
 /**
  * Parses a host with an optional port, and strips the brackets from an IPv6 host. Returns undefined if the text is not a valid address.
  * If the whole text is a valid IPv6 address, such as `fd00::1:8224`, its last group is not treated as a port.
  */
 export function parseAddress(text: string): { readonly host: string; readonly port?: number } | undefined {
-  if (isHost(bareHost(text))) return { host: bareHost(text) }
+  if (isHost(stripIpv6Brackets(text))) return { host: stripIpv6Brackets(text) }
   const [, written = '', digits] = /^(.+):(\d+)$/.exec(text) ?? []
-  const [host, port] = [bareHost(written), Number(digits)]
+  const [host, port] = [stripIpv6Brackets(written), Number(digits)]
   return isHost(host) && port >= 1 && port <= PORT_MAX ? { host, port } : undefined
 }
 
@@ -24,14 +24,14 @@ export function formatAddress(host: string, port: number): string {
 }
 
 /** Strips the brackets from an IPv6 address, as the socket APIs require. Returns any other host unchanged. */
-export function bareHost(host: string): string {
+export function stripIpv6Brackets(host: string): string {
   const [, inside = ''] = /^\[(.*)\]$/.exec(host) ?? []
   return isIPv6(inside) ? inside : host
 }
 
 /** Normalizes a host to the form used in certificates: a lowercase name without a trailing dot, or an RFC 5952 IPv6 address. */
 export function canonicalHost(host: string): string {
-  const bare = bareHost(host)
+  const bare = stripIpv6Brackets(host)
   if (isIPv6(bare)) return new SocketAddress({ address: bare.replace(/%.*/, ''), family: 'ipv6' }).address
   return bare.toLowerCase().replace(/\.$/, '')
 }
@@ -47,7 +47,7 @@ function isHost(text: string): boolean {
 
 /** Converts a property value to the host to listen on. Returns undefined, meaning all interfaces, if the value is empty or unset. */
 export function bindAddress(written: string | undefined): string | undefined {
-  return written ? bareHost(written).replace(/\.$/, '') : undefined
+  return written ? stripIpv6Brackets(written).replace(/\.$/, '') : undefined
 }
 
 /** Returns whether a bind address is reachable only from this machine. */

@@ -7,7 +7,9 @@ import type { CheckContext, Findings, Plugin, PropertyDeclaration } from './plug
 import { readProduct } from './product.js'
 
 /** Implements `myelin config check`: reads the configuration and loads, validates and orders the plugins, without starting them. */
-export async function checkServer(options: Omit<LoadOptions, 'declarations'>): Promise<CheckResult> {
+export async function checkServerConfiguration(
+  options: Omit<LoadOptions, 'declarations'>
+): Promise<CheckResult> {
   const { plugins, declarations, warnings, problem } = await trySelectPlugins(options)
   const findings = await runPluginChecks(plugins, { ...options, declarations })
   const problems = problem === undefined ? findings.problems : [problem]

@@ -2,7 +2,7 @@ import {
   type Configuration,
   type ConfigurationResult,
   readConfiguration,
-  requireValid
+  requireValidConfiguration
 } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import type { ConfigurationInputs } from './config/sources/gather.js'
@@ -16,7 +16,7 @@ export type ProcessInputs = Omit<ConfigurationInputs, 'file'>
  * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may
  * declare them. Throws KERNEL_CONFIGURATION if a value is invalid.
  */
-export function readBeforePlugins(inputs: ProcessInputs): ConfigurationResult {
+export function readInitialConfiguration(inputs: ProcessInputs): ConfigurationResult {
   return withKernelError(() => {
     const reading = readConfiguration(inputs)
     if (reading.problems.length > 0) throw new ConfigurationError(reading.problems)
@@ -25,13 +25,15 @@ export function readBeforePlugins(inputs: ProcessInputs): ConfigurationResult {
 }
 
 /** Returns the final configuration, reading it a second time if any plugin declares properties. Throws KERNEL_CONFIGURATION. */
-export function readWithPlugins(
+export function readFinalConfiguration(
   first: ConfigurationResult,
   inputs: ProcessInputs,
   declarations: readonly PropertyDeclaration[]
 ): Configuration {
   return withKernelError(() =>
-    requireValid(declarations.length === 0 ? first : readConfiguration({ ...inputs, declarations }))
+    requireValidConfiguration(
+      declarations.length === 0 ? first : readConfiguration({ ...inputs, declarations })
+    )
   )
 }
 

@@ -19,7 +19,7 @@ const WRITE_ATTEMPTS_MAX = 100
 const WRITE_PAUSE_MS = 10
 
 /** Creates the `Fatal` implementation that exits the real process. */
-export function processFatal(log: Logger): Fatal {
+export function createProcessFatal(log: Logger): Fatal {
   return {
     end(reason, error) {
       // The reason also goes to standard error, because a slow console may still be buffering this log line when the process exits.

@@ -1,14 +1,14 @@
 // Nearly every module and test imports this file, so it exports only interfaces and small helpers. To run a kernel, import kernel.ts.
 export {
-  ADDRESS_FORMS,
-  bareHost,
+  ADDRESS_FORMATS,
   bindAddress,
   canonicalHost,
   formatAddress,
   isSameHost,
   lookupAddresses,
   lookupHost,
-  parseAddress
+  parseAddress,
+  stripIpv6Brackets
 } from './address.js'
 export { BackgroundTask } from './async/background-task.js'
 export { batched, coalesced } from './async/batching.js'
@@ -29,7 +29,7 @@ export { nodeIdentity } from './config/node-identity.js'
 export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
 export { findExposures } from './config/security/exposures.js'
-export { httpClientAuth, type TlsPort, tlsEnabledBy } from './config/security/tls-settings.js'
+export { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './config/security/tls-settings.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'
@@ -45,7 +45,7 @@ export { LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.js'
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
-export { counter, gauge, rates, type Tags, timer } from './measurements.js'
+export { counter, gauge, rateGauges, type Tags, timer } from './measurements.js'
 export {
   type Health,
   HealthCheck,

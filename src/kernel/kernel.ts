@@ -1,9 +1,9 @@
 import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
 import { ConfigurationReport } from './config/effective.js'
-import { type ProcessInputs, readBeforePlugins, readWithPlugins } from './configure.js'
+import { type ProcessInputs, readFinalConfiguration, readInitialConfiguration } from './configure.js'
 import { Container } from './container.js'
-import { Fatal, processFatal } from './fatal.js'
+import { createProcessFatal, Fatal } from './fatal.js'
 import { KernelError } from './kernel-error.js'
 import { KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
@@ -68,7 +68,7 @@ export class Kernel {
   /** Reads the configuration, loads, validates and orders the plugins, and opens the log. Does not register or start any plugin. */
   static async prepare(options: KernelOptions): Promise<Kernel> {
     const timing = new BootTiming()
-    const first = await timing.phase('configuration', () => readBeforePlugins(options))
+    const first = await timing.phase('configuration', () => readInitialConfiguration(options))
     const selection = await timing.phase('load', () =>
       selectPlugins(first.settings, {
         cwd: options.cwd,
@@ -78,7 +78,7 @@ export class Kernel {
         onLoaded: (plugin, elapsedMs) => timing.plugin('load', plugin, elapsedMs)
       })
     )
-    const configuration = readWithPlugins(first, options, selection.declarations)
+    const configuration = readFinalConfiguration(first, options, selection.declarations)
     const logging = createLogger(configuration.settings, options.output ?? process.stdout, options.cwd)
     return new Kernel(options, configuration, selection, timing, logging)
   }
@@ -173,7 +173,7 @@ export class Kernel {
     this.#container.bind(Logger, () => this.logging.logger)
     this.#container.bind(LoggerControl, () => this.logging)
     this.#container.bind(Clock, () => clock)
-    this.#container.bind(Fatal, () => this.options.fatal ?? processFatal(this.logging.logger))
+    this.#container.bind(Fatal, () => this.options.fatal ?? createProcessFatal(this.logging.logger))
     this.#container.bind(KernelInfo, () => info)
     for (const { token, instance } of this.options.services ?? []) this.#container.bind(token, () => instance)
   }

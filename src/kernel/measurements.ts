@@ -40,7 +40,12 @@ export function timer(
 }
 
 /** Yields gauges for the per-second rate over the last 1, 5 and 15 minutes, named `<prefix>.oneMinuteRate` and so on. */
-export function* rates(prefix: string, what: string, meter: RateMeter, tags: Tags): Iterable<Measurement> {
+export function* rateGauges(
+  prefix: string,
+  what: string,
+  meter: RateMeter,
+  tags: Tags
+): Iterable<Measurement> {
   yield gauge(`${prefix}.oneMinuteRate`, `${what} per second, last minute`, meter.rate(1), tags)
   yield gauge(`${prefix}.fiveMinuteRate`, `${what} per second, last five minutes`, meter.rate(5), tags)
   yield gauge(`${prefix}.fifteenMinuteRate`, `${what} per second, last fifteen minutes`, meter.rate(15), tags)

@@ -7,7 +7,7 @@ import type { Platform } from './platform/platform.js'
 import type { QueryRouter } from './query/query-router.js'
 
 /** The messaging components that every node has. Dependent code selects the components that it needs with `Pick`. */
-export interface Components {
+export interface MessagingComponents {
   readonly clock: Clock
   readonly served: ServedContexts
   readonly admission: Admission

@@ -8,13 +8,13 @@ export interface ContextCloseReason {
 }
 
 /** Returns the close reason for a context that has been deleted. */
-export function contextRemoved(context: string): ContextCloseReason {
+export function contextRemovedReason(context: string): ContextCloseReason {
   const error = new ServerError('AXONIQ-1302', `Context ${context} has been removed.`)
   return { reason: 'context removed', error }
 }
 
 /** Returns the close reason for a context that has moved to other nodes. Its status, UNAVAILABLE, makes clients reconnect at once. */
-export function contextServedElsewhere(context: string): ContextCloseReason {
+export function contextMovedReason(context: string): ContextCloseReason {
   const message = `This node no longer serves clients of context ${context}. Connect to another node.`
   return {
     reason: 'the node no longer serves clients of the context',

@@ -17,7 +17,7 @@ export {
   MessagingToken
 } from './messaging.js'
 export type { PeerOptions } from './peers/peer-options.js'
-export type { MessagingPeers } from './peers/served-contexts.js'
+export type { ServingNodesProvider } from './peers/served-contexts.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instructions.js'
 export type { Platform } from './platform/platform.js'
@@ -31,7 +31,7 @@ export type {
   SegmentStatus
 } from './processor/processor-status.js'
 export { isSameProcessor } from './processor/processor-status.js'
-export type { ActiveQuery } from './query/active-query.js'
+export type { LocalCallerQuery } from './query/local-caller-query.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
 export { QueryRouter } from './query/query-router.js'
 export type { QueryOptions } from './query/shared-query-state.js'

@@ -4,12 +4,12 @@ import { ClusterActivity } from './activity/cluster-activity.js'
 import { Admission } from './admission.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
-import { contextRemoved, contextServedElsewhere } from './context-close-reason.js'
+import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
 import type { RouterOptions } from './handlers/router-state.js'
 import { drainNode } from './node-drain.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
 import type { PeerOptions } from './peers/peer-options.js'
-import type { MessagingPeers } from './peers/served-contexts.js'
+import type { ServingNodesProvider } from './peers/served-contexts.js'
 import { ServedContexts } from './peers/served-contexts.js'
 import { ClientBalancer } from './placement/client-balancer.js'
 import { ClientMover } from './placement/client-mover.js'
@@ -129,7 +129,7 @@ export class Messaging {
   }
 
   /** Joins messaging to a cluster and starts tracking its nodes. Call at most once. */
-  follow(peers: MessagingPeers): void {
+  follow(peers: ServingNodesProvider): void {
     this.served.onChange(() => this.#moveUnservedClients())
     this.served.follow(peers)
   }
@@ -146,7 +146,7 @@ export class Messaging {
    * exists but is now served only by other nodes.
    */
   closeContext(context: string, isElsewhere = false): void {
-    const end = isElsewhere ? contextServedElsewhere(context) : contextRemoved(context)
+    const end = isElsewhere ? contextMovedReason(context) : contextRemovedReason(context)
     this.peers?.links.closeContext(context, end)
     this.commands.closeContext(context, end)
     this.queries.closeContext(context, end)
@@ -154,7 +154,7 @@ export class Messaging {
   }
 
   /** Completes the work in progress and moves clients to other nodes, within `timeoutMs`. Call before `stop`; see `drainNode`. */
-  leave(timeoutMs: number): Promise<void> {
+  drain(timeoutMs: number): Promise<void> {
     return drainNode(this, this.deps, timeoutMs)
   }
 

@@ -1,10 +1,10 @@
 import type { Clock, Logger } from '../kernel/index.js'
-import type { Components } from './components.js'
+import type { MessagingComponents } from './components.js'
 import { WorkInProgress } from './work-in-progress.js'
 
 /** The messaging components that take part in draining a node. */
 export interface DrainingNode
-  extends Pick<Components, 'admission' | 'clients' | 'commands' | 'queries' | 'platform'> {
+  extends Pick<MessagingComponents, 'admission' | 'clients' | 'commands' | 'queries' | 'platform'> {
   readonly served: { readonly hasPeers: boolean }
   readonly peers: { readonly links: { readonly isWithdrawalAcked: boolean; withdraw(): void } } | undefined
 }

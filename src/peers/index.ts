@@ -4,7 +4,7 @@ export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RejectedCall } from './calls/rejected-call.js'
 export { Forwarding } from './forwarding/forwarding.js'
-export type { ForwardingOptions } from './forwarding/forwarding-context.js'
+export type { ForwardingOptions } from './forwarding/forwarding-state.js'
 export { ObservedStream } from './forwarding/observed-stream.js'
 export * from './frames/index.js'
 export {

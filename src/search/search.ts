@@ -2,7 +2,7 @@ import { readEventContent, ServerError } from '../wire/index.js'
 import { EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
 import type { RowSink } from './pipeline/row.js'
 import { RowBuffer } from './pipeline/row-buffer.js'
-import { type Scope, scopeOf } from './pipeline/scope.js'
+import { deriveScanScope, type Scope } from './pipeline/scope.js'
 import { compileStage, limit } from './pipeline/stages.js'
 import { Parser } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
@@ -40,7 +40,7 @@ export class Search {
     })
     if (!query.stages.some(term => term.kind === 'call' && term.name === 'limit'))
       stages.push(limit(options.defaultLimit, columns))
-    this.scope = scopeOf(query, options.defaultLimit)
+    this.scope = deriveScanScope(query, options.defaultLimit)
     const isShown = (column: string) =>
       column === 'token' ? this.scope.aggregateId === undefined : column !== 'tags' || options.hasTags
     this.columns = columns === EVENT_COLUMNS ? columns.filter(isShown) : columns

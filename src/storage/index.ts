@@ -10,7 +10,7 @@ export {
 } from './event-file-guard.js'
 export { FileSystem, type OpenFile, openIfExists, readFile } from './file-system.js'
 export { Journal, type JournalOptions } from './journal/journal.js'
-export { journalDirectory } from './journal/journal-directory.js'
+export { resolveJournalDirectory } from './journal/journal-directory.js'
 export {
   checkKey,
   isEmptyRange,
@@ -49,13 +49,13 @@ export {
   encodeExtent,
   type SegmentExtent
 } from './segments/format/segment-extent.js'
-export { isStubFile, writeStub, writeSynced } from './segments/format/segment-stub.js'
+export { isStubFile, writeFileAndSync, writeStub } from './segments/format/segment-stub.js'
 export { removeSegments } from './segments/lifecycle/segment-removal.js'
 export {
-  findStamp,
+  findTransactionStamp,
   type OfflineSegment,
   OfflineSegments,
-  readStampFromHeader,
+  readTransactionStamp,
   type TransactionStamp
 } from './segments/offline-segments.js'
 export type { EventCursor } from './segments/read/event-cursor.js'
@@ -100,7 +100,7 @@ export type {
   TransactionRecord
 } from './segments/types.js'
 export { RECORDS_BYTES_MAX } from './segments/types.js'
-export { probeWrites } from './segments/write/write-probe.js'
+export { checkDirectoryWritable } from './segments/write/write-probe.js'
 export {
   ForkedStateError,
   REJOIN_ADVICE,

@@ -1,5 +1,5 @@
 import { decodeMessage } from './codec.js'
-import { firstAggregate } from './event-translation.js'
+import { deriveAggregateKey } from './event-translation.js'
 import { Tag, TaggedEvent } from './generated/dcb.js'
 import { Event } from './generated/event.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'
@@ -42,7 +42,7 @@ function formatTag({ key, value }: Tag): string {
 }
 
 function readTagged(tagged: Buffer, token: number): EventContent {
-  const aggregate = firstAggregate(tagged)
+  const aggregate = deriveAggregateKey(tagged)
   const { event, tag } = decodeMessage(TaggedEvent, tagged)
   return {
     event: {

@@ -55,7 +55,7 @@ export function toDcbEvent(event: Buffer): Buffer {
 export function toClassicEvent(
   tagged: Buffer,
   sequenceNumber: number,
-  aggregate = firstAggregate(tagged)
+  aggregate = deriveAggregateKey(tagged)
 ): Buffer {
   const event = readEmbeddedMessage(tagged, Tagged.event) ?? EMPTY
   const payload = Buffer.concat([
@@ -108,7 +108,7 @@ export function isAggregateType(key: Buffer): boolean {
 }
 
 /** Derives the aggregate of a `TaggedEvent` from its first tag in byte order, ignoring invalid UTF-8. Undefined if no tag qualifies. */
-export function firstAggregate(tagged: Buffer): AggregateKey | undefined {
+export function deriveAggregateKey(tagged: Buffer): AggregateKey | undefined {
   return readOccurrences(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))
     .filter(({ type, id }) => isAggregateType(type) && isUtf8(id))

@@ -18,12 +18,15 @@ export function fileDescriptorLimit(): number {
  * Returns the maximum number of connections for a port. Some descriptors are reserved for the journal, event files, the state store and
  * outbound connections. The reserve is 4,096 or an eighth of the limit, whichever is greater, but at most half of the limit.
  */
-export function connectionBudget(port: keyof typeof SHARES, descriptors = fileDescriptorLimit()): number {
+export function maxConnectionsForPort(
+  port: keyof typeof SHARES,
+  descriptors = fileDescriptorLimit()
+): number {
   return Math.floor(portDescriptors(descriptors) * SHARES[port])
 }
 
 /** Returns how many contexts can keep their active segment open, assuming that every port is at its connection limit. */
-export function contextBudget(descriptors = fileDescriptorLimit()): number {
+export function maxOpenContexts(descriptors = fileDescriptorLimit()): number {
   if (descriptors === Number.POSITIVE_INFINITY) return descriptors
   return Math.floor((descriptors - portDescriptors(descriptors)) * CONTEXTS_SHARE)
 }

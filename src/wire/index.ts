@@ -2,8 +2,8 @@ export {
   AccessGate,
   activeAccessGate,
   type Credentials,
-  type HeldCall,
-  type Identity
+  type Identity,
+  type RevocableCall
 } from './access/access-gate.js'
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
 export { CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
@@ -23,7 +23,7 @@ export {
   toClassicEvent,
   toDcbEvent
 } from './event-translation.js'
-export { connectionBudget, contextBudget, fileDescriptorLimit } from './file-descriptors.js'
+export { fileDescriptorLimit, maxConnectionsForPort, maxOpenContexts } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export { BrowserPages } from './http/browser-pages.js'
 export { defineRoute, type RouteRequest } from './http/define-route.js'
@@ -45,10 +45,14 @@ export type {
   ParameterDescription,
   RouteDescription
 } from './http/route-description.js'
-export { createInterception, type Intercept, type Interception } from './intercept/interception.js'
+export {
+  createInterceptorChains,
+  type InterceptorChain,
+  type InterceptorChains
+} from './intercept/interception.js'
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
-export { checkPort } from './port-check.js'
+export { createPortCheck } from './port-check.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   checkEvents,
@@ -95,4 +99,4 @@ export {
 export { writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
-export { type PortTls, resolvePortTls, Tls, type TlsPort, tlsEnabledBy } from './tls.js'
+export { findTlsEnablingProperty, type PortTls, resolvePortTls, Tls, type TlsPort } from './tls.js'

@@ -1,8 +1,14 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import { type Services, type Settings, type TlsPort, tlsEnabledBy, token } from '../kernel/index.js'
+import {
+  findTlsEnablingProperty,
+  type Services,
+  type Settings,
+  type TlsPort,
+  token
+} from '../kernel/index.js'
 
-export { type TlsPort, tlsEnabledBy }
+export { findTlsEnablingProperty, type TlsPort }
 
 /** The TLS configuration of one port. */
 export interface PortTls {
@@ -32,7 +38,7 @@ export const Tls = token<Tls>('wire/Tls@1')
 /** Returns the TLS configuration of a port, or undefined for plaintext. Throws if the settings require TLS but no plugin provides it. */
 export function resolvePortTls(services: Services, settings: Settings, port: TlsPort): PortTls | undefined {
   const tls = services.find(Tls)?.port(port)
-  const property = tls === undefined ? tlsEnabledBy(settings, port) : undefined
+  const property = tls === undefined ? findTlsEnablingProperty(settings, port) : undefined
   if (property === undefined) return tls
   throw new Error(missingTlsMessage(property))
 }

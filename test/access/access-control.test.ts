@@ -6,8 +6,8 @@ import {
   EMPTY_ACCESS_STATE,
   Passwords,
   parseGrants,
-  toStoredToken,
-  withoutContext
+  removeContextGrants,
+  toStoredToken
 } from '../../src/access/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { Identity, ServerError } from '../../src/wire/index.js'
@@ -97,10 +97,10 @@ t.test('terminates calls whose caller loses the required role, and leaves other 
   const identity = control.identify({ certificate: 'shop', from: 'x' }) as Identity
   control.hold({ identity, operation: 'AUTHENTICATED', context: 'bills', refuse: () => ended.push('last') })
   change({ kind: 'renewToken', name: 'shop', ...toStoredToken('a-third-token-long-enough') })
-  t.equal(control.held, 1, 'renewing the token does not terminate calls that use a certificate')
+  t.equal(control.watchedCallCount, 1, 'renewing the token does not terminate calls that use a certificate')
   change({ kind: 'deleteApplication', name: 'shop' })
   t.equal(ended.at(-1), 'last')
-  t.equal(control.held, 0)
+  t.equal(control.watchedCallCount, 0)
 })
 
 t.test('users log in with their password, and wrong passwords delay further attempts', async t => {
@@ -177,7 +177,7 @@ t.test('rejects invalid changes, and removes the grants for a deleted context', 
   refused({ kind: 'deleteApplication', name: 'nobody' }, 'AXONIQ-1300')
   t.throws(() => toStoredToken('short'), { message: /16 characters/ })
   t.same(
-    withoutContext(state, 'orders').applications[0]?.grants,
+    removeContextGrants(state, 'orders').applications[0]?.grants,
     [],
     'a new context of the same name must not inherit the grants'
   )

@@ -85,7 +85,7 @@ t.test(
     await identify('a')
     t.equal(asked.length, 2)
     for (let i = 0; i < 10_001; i++) await identify(`${i}`)
-    t.equal(gate.authenticated.size, 10_000)
+    t.equal(gate.authenticationCache.size, 10_000)
   }
 )
 
@@ -101,7 +101,7 @@ t.test('limits the requests pending on a hung authenticator, and still admits ot
   clock.advance(5000)
   t.same([...new Set(await Promise.all(waits))], ['AXONIQ-1500'])
   t.ok(asked[0]!.signal.aborted)
-  t.match(gate.authenticated, { chain: { pending: 0, failures: 500 }, waiting: { total: 0 } })
+  t.match(gate.authenticationCache, { chain: { pending: 0, failures: 500 }, waiting: { total: 0 } })
 })
 
 for (const [what, last] of [
@@ -149,7 +149,7 @@ for (const transport of ['own', 'grpc-js'] as const) {
       deleteAll()
       const emptyMessage = Buffer.alloc(5)
       const [headers] = await once(opened.end(emptyMessage).resume(), 'response')
-      t.same([headers['axoniq-errorcode'], served, gate.held], ['AXONIQ-1001', [], 0])
+      t.same([headers['axoniq-errorcode'], served, gate.watchedCallCount], ['AXONIQ-1001', [], 0])
     }
   )
 
@@ -188,7 +188,7 @@ for (const transport of ['own', 'grpc-js'] as const) {
       calls.map(call => call.messages.map(({ length }) => length)),
       [[1, 200_000, 1]]
     )
-    t.same([activeCalls(server), gate.held], [0, 0])
+    t.same([activeCalls(server), gate.watchedCallCount], [0, 0])
   })
 }
 

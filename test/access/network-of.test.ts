@@ -1,5 +1,5 @@
 import t from 'tap'
-import { networkOf } from '../../src/access/index.js'
+import { clientNetworkKey } from '../../src/access/index.js'
 
 t.test('groups IPv6 addresses by /64, however they are written', async t => {
   for (const [address, network] of [
@@ -15,14 +15,14 @@ t.test('groups IPv6 addresses by /64, however they are written', async t => {
     ['fe80::1%br-lan.100', 'fe80:0:0:0::/64'],
     ['::1', '0:0:0:0::/64']
   ] as const)
-    t.equal(networkOf(address), network, address)
+    t.equal(clientNetworkKey(address), network, address)
 })
 
 t.test('treats an IPv4-mapped address as its IPv4 address', async t => {
   for (const address of ['10.0.0.1', '::ffff:10.0.0.1', '::FFFF:a00:1'])
-    t.equal(networkOf(address), '10.0.0.1', address)
+    t.equal(clientNetworkKey(address), '10.0.0.1', address)
 })
 
 t.test('returns anything that is not an IP address unchanged', async t => {
-  for (const text of ['proxy', '', 'a:b', '1::2::3']) t.equal(networkOf(text), text)
+  for (const text of ['proxy', '', 'a:b', '1::2::3']) t.equal(clientNetworkKey(text), text)
 })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { agreedOffset, describeClocks, hasJumped } from '../../src/cluster/tiering/clock-quorum.js'
+import { describeClocks, hasJumped, majorityClockOffset } from '../../src/cluster/tiering/clock-quorum.js'
 import { type DeletionPlanInput, planDeletion } from '../../src/cluster/tiering/deletion-plan.js'
 
 const HOUR = 3_600_000
@@ -26,7 +26,11 @@ t.test('the agreed time range covers the clocks of a majority', async t => {
     ['five, two wrong', [DAY, DAY, 0, 1, 2], [0, 4]]
   ]
   for (const [name, offsets, expected] of cases)
-    t.same(agreedOffset(readings(...offsets)), expected && { minMs: expected[0], maxMs: expected[1] }, name)
+    t.same(
+      majorityClockOffset(readings(...offsets)),
+      expected && { minMs: expected[0], maxMs: expected[1] },
+      name
+    )
 })
 
 t.test('clock jumps and wrong clocks are detected', async t => {

@@ -240,7 +240,7 @@ t.test('a power loss at any step of deleting or restoring a context loses nothin
 
     const { fs } = a.disk
     const cutAt = fs.operations + step
-    fs.stopAfter(step)
+    fs.crashAfter(step)
     void deleteAndCreate(a).catch(() => {})
     await until('the power is cut or the context is restored', () => fs.operations >= cutAt || isBack(a))
     isCut = fs.operations >= cutAt

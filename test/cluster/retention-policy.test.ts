@@ -1,9 +1,9 @@
 import t from 'tap'
 import {
   checkProperties,
-  DELETES_LAST_COPY,
+  DELETES_LAST_COPY_PROPERTY,
   ignoredProperties,
-  RETENTION_TIME,
+  RETENTION_TIME_PROPERTY,
   retentionPolicy
 } from '../../src/cluster/metadata/context-properties.js'
 import { mayHoldLastCopy, type ReplicaInventory } from '../../src/cluster/tiering/inventory.js'
@@ -13,7 +13,11 @@ const EVER = Number.POSITIVE_INFINITY
 
 t.test('deleting the last copy requires both properties', async t => {
   const retentionMs = (time: string, deletes: string, hasSecondary = false) =>
-    retentionPolicy({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: deletes }, hasSecondary, 7).retentionMs
+    retentionPolicy(
+      { [RETENTION_TIME_PROPERTY]: time, [DELETES_LAST_COPY_PROPERTY]: deletes },
+      hasSecondary,
+      7
+    ).retentionMs
   t.same(
     [retentionMs('1s', ''), retentionMs('1s', 'false'), retentionMs('', 'true'), retentionMs('soon', 'true')],
     [EVER, EVER, EVER, EVER]
@@ -27,35 +31,41 @@ t.test('deleting the last copy requires both properties', async t => {
 
 t.test('a retention time that deletes the last copy needs a unit on every item', async t => {
   for (const time of ['90', '+90', '0', '30d,60', '1,5d']) {
-    const properties = { [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'yes' }
+    const properties = { [RETENTION_TIME_PROPERTY]: time, [DELETES_LAST_COPY_PROPERTY]: 'yes' }
     t.throws(() => checkProperties(properties), /with a unit/, time)
     t.match(retentionPolicy(properties, false, 7), {
       retentionMs: EVER,
       deletes: false,
       configError: /with a unit/
     })
-    t.doesNotThrow(() => checkProperties({ [RETENTION_TIME]: time }), 'a retention time alone only offloads')
+    t.doesNotThrow(
+      () => checkProperties({ [RETENTION_TIME_PROPERTY]: time }),
+      'a retention time alone only offloads'
+    )
     t.doesNotThrow(
       () => checkProperties({ team: 'x' }, properties),
       'a stored invalid value does not block other changes'
     )
-    t.doesNotThrow(() => checkProperties({ [DELETES_LAST_COPY]: 'false' }, properties))
+    t.doesNotThrow(() => checkProperties({ [DELETES_LAST_COPY_PROPERTY]: 'false' }, properties))
   }
   for (const time of ['90d', '90ms', 'P90D', '7d, 83d', ''])
-    checkProperties({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'true' })
-  t.same(retentionPolicy({ [RETENTION_TIME]: '90', [DELETES_LAST_COPY]: 'true' }, true, 7), {
-    retentionMs: 90,
-    deletes: false,
-    ignoresDeleted: false
-  })
+    checkProperties({ [RETENTION_TIME_PROPERTY]: time, [DELETES_LAST_COPY_PROPERTY]: 'true' })
+  t.same(
+    retentionPolicy({ [RETENTION_TIME_PROPERTY]: '90', [DELETES_LAST_COPY_PROPERTY]: 'true' }, true, 7),
+    {
+      retentionMs: 90,
+      deletes: false,
+      ignoresDeleted: false
+    }
+  )
   t.throws(() => checkProperties({ 'event.deleted-events': 'skip' }), /fail or ignore/)
 })
 
 t.test('known properties must be valid, and others are reported as ignored', async t => {
   for (const value of ['soon', '-1d', '6M', '1y', ' ', '1.5d'])
-    t.throws(() => checkProperties({ [RETENTION_TIME]: value }), /must be a duration/, value)
-  t.throws(() => checkProperties({ [DELETES_LAST_COPY]: 'sure' }), /true or false/)
-  const properties = { [RETENTION_TIME]: '', constructor: 'x', 'event.segment-size': '1MB' }
+    t.throws(() => checkProperties({ [RETENTION_TIME_PROPERTY]: value }), /must be a duration/, value)
+  t.throws(() => checkProperties({ [DELETES_LAST_COPY_PROPERTY]: 'sure' }), /true or false/)
+  const properties = { [RETENTION_TIME_PROPERTY]: '', constructor: 'x', 'event.segment-size': '1MB' }
   checkProperties(properties)
   t.same(ignoredProperties(properties), ['constructor', 'event.segment-size'])
 })

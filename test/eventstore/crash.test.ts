@@ -54,7 +54,7 @@ async function runLives(seed: number, profile: string): Promise<void> {
     }
   }
   for (let life = 0; life < LIVES; life++) {
-    fs.stopAfter(1 + random.below(profile === 'append' ? 60 : 200))
+    fs.crashAfter(1 + random.below(profile === 'append' ? 60 : 200))
     try {
       const node = await StoreFixture.open({ ...options, fs: fs.attach() })
       await verify(node, ledger)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { aggregateFeature } from '../../src/eventstore/index.js'
-import { segmentFileName, writeSynced } from '../../src/storage/index.js'
+import { segmentFileName, writeFileAndSync } from '../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, streamOf, transferState } from './transfer-fixture.js'
@@ -28,7 +28,7 @@ t.test('a state transfer does not revalidate a file from before an erasure', asy
   await follower.sequencer.follow(history.lastIndex)
   await untilFinished(follower.store)
   await fs.remove(path)
-  await writeSynced(fs, path, [old])
+  await writeFileAndSync(fs, path, [old])
   await leader.store.feature(aggregateFeature).append([event('later', 0)])
   await leader.checkpoint()
   await transferState(leader, follower)

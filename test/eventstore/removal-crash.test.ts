@@ -22,7 +22,7 @@ t.test('a removal interrupted by a power cut is completed at the next startup', 
     const { eventStore } = node
     const erase = eventStore.removal.eraseContext.bind(eventStore.removal)
     eventStore.removal.eraseContext = context => {
-      fs.stopAfter(operations)
+      fs.crashAfter(operations)
       return erase(context)
     }
     await node.contexts.purgeContext('default').catch(() => {})

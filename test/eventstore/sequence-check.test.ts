@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { TransactionScan } from '../../src/eventstore/core/append/transaction-scan.js'
 import type { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
-import { SequenceCheck } from '../../src/eventstore/features/aggregates/sequence-check.js'
+import { SequenceReserver } from '../../src/eventstore/features/aggregates/sequence-reserver.js'
 
 t.test('a lagging node applies all committed entries before rejecting a sequence number', async t => {
   const highest = new Map([['order', 7]])
@@ -10,7 +10,7 @@ t.test('a lagging node applies all committed entries before rejecting a sequence
     barriers++
     highest.set('order', 8)
   }
-  const check = new SequenceCheck({ caughtUp }, () => indexOf(highest))
+  const check = new SequenceReserver({ caughtUp }, () => indexOf(highest))
   const reserved = await check.reserve(scanOf('order', 9))
   t.equal(barriers, 1)
   check.release(reserved, false)
@@ -21,14 +21,14 @@ t.test('a lagging node applies all committed entries before rejecting a sequence
 
 t.test('consecutive sequence numbers are reserved without waiting', t => {
   const caughtUp = () => t.fail('asked') as never
-  const check = new SequenceCheck({ caughtUp }, () => indexOf(new Map([['order', 0]])))
+  const check = new SequenceReserver({ caughtUp }, () => indexOf(new Map([['order', 0]])))
   for (const first of [1, 2, 3]) t.notOk(check.reserve(scanOf('order', first)) instanceof Promise)
   t.end()
 })
 
 t.test('if the node cannot catch up, the client receives that error instead of a conflict', async t => {
   const caughtUp = () => Promise.reject(new Error('no leader'))
-  const check = new SequenceCheck({ caughtUp }, () => indexOf(new Map([['order', 7]])))
+  const check = new SequenceReserver({ caughtUp }, () => indexOf(new Map([['order', 7]])))
   await t.rejects(Promise.resolve(check.reserve(scanOf('order', 9))), { message: 'no leader' })
 })
 

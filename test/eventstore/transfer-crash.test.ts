@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { contextBucket, otherKeySpace, prefixEnd } from '../../src/eventstore/core/state/keys.js'
+import { alternateKeySpace, contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { filesDigest } from './files-digest.js'
@@ -141,7 +141,7 @@ async function cutAt(scenario: Scenario, at: number, seed: number): Promise<'old
   const receiver = await Member.open(options(scenario, machine))
   if (random.chance(0.5)) await receiver.checkpoint()
   const old = await contentOf(receiver, AGGREGATES)
-  machine.fs.stopAfter(at)
+  machine.fs.crashAfter(at)
   const isThrough = await transferState(scenario.leader, receiver).then(
     () => true,
     () => false
@@ -149,7 +149,7 @@ async function cutAt(scenario: Scenario, at: number, seed: number): Promise<'old
   if (isThrough && random.chance(0.5)) await applyLaterEntries(scenario, receiver).catch(() => {})
   for (let life = 0; life < LIVES; life++) {
     machine.crash(random)
-    machine.fs.stopAfter(1 + random.below(20))
+    machine.fs.crashAfter(1 + random.below(20))
     await Member.open(options(scenario, machine)).catch(() => {})
   }
   machine.crash(random)
@@ -175,7 +175,7 @@ async function verify(
   const leftovers = machine.fs.paths.filter(path => path.includes('/incoming-'))
   if (leftovers.length > 0) throw new Error(`${label}: leftover files ${leftovers}`)
   for (let i = 0; i < 10; i++) await new Promise(resolve => setImmediate(resolve))
-  if (await hasKeys(machine.store, otherKeySpace(restarted.store.state.keySpace)))
+  if (await hasKeys(machine.store, alternateKeySpace(restarted.store.state.keySpace)))
     throw new Error(`${label}: keys of the other state remain`)
   const { leader, history, target, targetToken } = scenario
   const content = await contentOf(restarted, AGGREGATES)

@@ -11,7 +11,7 @@ import {
   token
 } from '../../src/kernel/index.js'
 import { Kernel } from '../../src/kernel/kernel.js'
-import { give, TestKernel } from '../../src/testing.js'
+import { fakeService, TestKernel } from '../../src/testing.js'
 import { repository } from '../support/repository.js'
 import { quiet, recorded } from './support/plugins.js'
 
@@ -165,7 +165,7 @@ t.test('if another plugin replaces one service of a plugin, its other services s
 t.test('services that the caller passes to the kernel satisfy the requirements of plugins', async t => {
   const kernel = await TestKernel.start({
     plugins: [recorded('user', [], { requires: [Engine] })],
-    services: [give(Engine, 'given')]
+    services: [fakeService(Engine, 'given')]
   })
   t.equal(kernel.services.get(Engine), 'given')
   await kernel.stop()

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { checkServer } from '../../src/kernel/check-server.js'
+import { checkServerConfiguration } from '../../src/kernel/check-server.js'
 import { loadPlugins } from '../../src/kernel/loader/load-plugins.js'
 import { checkManifest } from '../../src/kernel/loader/manifest-check.js'
 import { readPackageFile } from '../../src/kernel/loader/package-file.js'
@@ -25,7 +25,7 @@ async function names(list: readonly string[], where?: Where): Promise<string[]> 
 }
 
 t.test('config check reports a missing plugin as an error', async t => {
-  const { text, exitCode } = await checkServer({
+  const { text, exitCode } = await checkServerConfiguration({
     argv: ['--myelin.plugins=plugins/a'],
     env: {},
     cwd: fixtures

@@ -4,7 +4,7 @@ import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/myelin.js'
 import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
 import { collectDeclarations } from '../../src/kernel/loader/property-claims.js'
-import { chooseServices } from '../../src/kernel/loader/service-choice.js'
+import { selectServiceProviders } from '../../src/kernel/loader/provider-selection.js'
 import type { Plugin } from '../../src/kernel/plugin.js'
 import { token } from '../../src/kernel/token.js'
 
@@ -19,7 +19,7 @@ function plugin(name: string, fields: Partial<Plugin> = {}): Plugin {
 }
 
 function order(plugins: readonly Plugin[], named: Record<string, string> = {}): string[] {
-  const choice = chooseServices(plugins, new Map(Object.entries(named)))
+  const choice = selectServiceProviders(plugins, new Map(Object.entries(named)))
   return orderPlugins(choice, new Set([Log])).map(({ name }) => name)
 }
 
@@ -65,7 +65,7 @@ t.test('every provider comes before its consumers, in any acyclic set of plugins
       const plugins = shuffle.map(i =>
         plugin(`p${i}`, { provides: [tokens[i]!], requires: requires.get(i) ?? [] })
       )
-      const ordered = orderPlugins(chooseServices(plugins, new Map()), new Set())
+      const ordered = orderPlugins(selectServiceProviders(plugins, new Map()), new Set())
       const seen = new Set<unknown>()
       for (const { provides = [], requires = [] } of ordered) {
         if (!requires.every(required => seen.has(required))) return false

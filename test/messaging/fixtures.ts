@@ -1,12 +1,12 @@
 import { messagingOptions } from '../../plugins/messaging/options.js'
-import { settingsFrom } from '../../src/kernel/config/configuration.js'
+import { createSettings } from '../../src/kernel/config/configuration.js'
 import { type Logger, ManualClock, silentLogger } from '../../src/kernel/index.js'
 import {
   Messaging,
   type MessagingNode,
   type MessagingOptions,
-  type MessagingPeers,
-  type OutboundStream
+  type OutboundStream,
+  type ServingNodesProvider
 } from '../../src/messaging/index.js'
 import { Command, CommandProviderInbound, CommandResponse } from '../../src/wire/generated/command.js'
 import type { MetaDataValue } from '../../src/wire/generated/common.js'
@@ -54,7 +54,7 @@ export class FakeStream implements OutboundStream {
   }
 }
 
-const { queries, peers } = messagingOptions(settingsFrom({}))
+const { queries, peers } = messagingOptions(createSettings({}))
 
 export const defaultOptions: MessagingOptions = {
   commands: {
@@ -90,7 +90,7 @@ export const testNode = {
 }
 
 /** A cluster view in which this node and one other serve the context `default`. */
-export const withPeer: MessagingPeers = {
+export const withPeer: ServingNodesProvider = {
   contexts: () =>
     new Map([
       [

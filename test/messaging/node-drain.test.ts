@@ -16,7 +16,7 @@ t.test('a stopping node', async t => {
     const responses = new CommandResponses()
     dispatchMany(messaging.commands, 1, responses)
     let isReady = false
-    const leaving = messaging.leave(5000).then(() => {
+    const leaving = messaging.drain(5000).then(() => {
       isReady = true
     })
     t.throws(() => connect(messaging), elsewhere)
@@ -45,7 +45,7 @@ t.test('a stopping node', async t => {
     const asked = new Handler(messaging.queries, { clientId: 'queries' })
     dispatchMany(messaging.commands, 1, new CommandResponses(), { clientId: 'other caller' })
     messaging.queries.query('default', queryRequest({ id: 'q1' }), new Caller())
-    const leaving = messaging.leave(5000)
+    const leaving = messaging.drain(5000)
     t.match(idle.out.instructions(), toReconnect)
     t.same([caller.out.written, commands.out.written, queries.out.written], [[], [], []])
     stream.respond(commandResponse(out.commandIds()[0]!))
@@ -85,7 +85,7 @@ t.test('a stopping node', async t => {
     const { stream } = handler(messaging.commands, { permits: 0 })
     const responses = new CommandResponses()
     dispatchMany(messaging.commands, 1, responses)
-    const leaving = messaging.leave(5000)
+    const leaving = messaging.drain(5000)
     clock.advance(5000)
     await leaving
     t.same(warnings, [{ commands: 1, queries: 0 }])
@@ -107,7 +107,7 @@ function atWork() {
     commands.dispatch('default', command(options), responses.reply)
   send({ id: 'first' })
   let isReady = false
-  const leaving = messaging.leave(5000).then(() => {
+  const leaving = messaging.drain(5000).then(() => {
     isReady = true
   })
   const finish = (index: number) => stream.respond(commandResponse(out.commandIds()[index]!))
@@ -192,7 +192,7 @@ t.test('an endless streaming query does not prevent a node from stopping', async
   const caller = new Caller()
   queries.query('default', queryRequest({ id: 'q1', streaming: true }), caller)
   ticker.respond('q1')
-  const leaving = messaging.leave(5000)
+  const leaving = messaging.drain(5000)
   const ofTicker = command({ clientId: 'ticker' })
   t.throws(
     () => commands.dispatch('default', ofTicker, () => {}),

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { beginFrame, FrameKind, openFrame } from '../../src/peers/index.js'
+import { beginFrame, FrameKind, parseFrameHeader } from '../../src/peers/index.js'
 import { recorded, until } from './call-recorder.js'
 
 const KiB = 1024
@@ -111,7 +111,7 @@ t.test(
       const writer = beginFrame(FrameKind.callOpen, KiB)
       writer.varint(id)
       for (const text of [`/no.Such/${'x'.repeat(900)}`, 'default', '']) writer.text(text)
-      return openFrame(writer.finish())
+      return parseFrameHeader(writer.finish())
     }
     const flood = () => {
       for (let id = 10; id < 10_000; id++) pipe().served.onFrame(opening(id))

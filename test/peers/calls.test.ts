@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
-import { beginFrame, callNode, FrameKind, NodeCallError, openFrame } from '../../src/peers/index.js'
+import { beginFrame, callNode, FrameKind, NodeCallError, parseFrameHeader } from '../../src/peers/index.js'
 import {
   type GrpcMethod,
   listMethod,
@@ -355,7 +355,7 @@ t.test('a unary call requires exactly one request message', async t => {
 t.test('a peer cannot open a call on a connection that this node initiated', async t => {
   const writer = beginFrame(FrameKind.callOpen, 1)
   writer.varint(1)
-  t.throws(() => recorded().pipe().calls.onFrame(openFrame(writer.finish())), /did not initiate/)
+  t.throws(() => recorded().pipe().calls.onFrame(parseFrameHeader(writer.finish())), /did not initiate/)
 })
 
 t.test('a call that ends without a response fails', async t => {

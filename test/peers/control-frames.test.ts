@@ -1,16 +1,16 @@
 import t from 'tap'
 import {
   ByteWriter,
-  decodeGone,
   decodeHello,
+  decodeMemberNotFound,
   decodeRefusal,
   decodeWelcome,
-  encodeGone,
   encodeHello,
+  encodeMemberNotFound,
   encodeRefusal,
   encodeWelcome,
   MalformedFrameError,
-  openFrame
+  parseFrameHeader
 } from '../../src/peers/index.js'
 
 const address = { host: 'b.example', port: 8224 }
@@ -26,48 +26,48 @@ t.test('handshake frames survive an encoding round trip', t => {
   } as const
   for (const text of ['some', undefined]) {
     const hello = { ...names, header: Buffer.from('h'), nonce: text, cluster: text }
-    t.strictSame(decodeHello(openFrame(encodeHello(hello)).body), hello)
+    t.strictSame(decodeHello(parseFrameHeader(encodeHello(hello)).body), hello)
   }
   const welcome = { node: 'b', incarnation: 7, proof: 'p' }
-  t.strictSame(decodeWelcome(openFrame(encodeWelcome(welcome)).body), welcome)
+  t.strictSame(decodeWelcome(parseFrameHeader(encodeWelcome(welcome)).body), welcome)
   const gone = { node: 'b', incarnation: 7, members: [{ group: 0, id: 3 }] }
-  t.strictSame(decodeGone(openFrame(encodeGone(gone)).body), gone)
-  t.equal(decodeRefusal(openFrame(encodeRefusal('not you')).body), 'not you')
+  t.strictSame(decodeMemberNotFound(parseFrameHeader(encodeMemberNotFound(gone)).body), gone)
+  t.equal(decodeRefusal(parseFrameHeader(encodeRefusal('not you')).body), 'not you')
   t.ok(
-    decodeRefusal(openFrame(encodeRefusal('ö'.repeat(5000))).body).length > 100,
+    decodeRefusal(parseFrameHeader(encodeRefusal('ö'.repeat(5000))).body).length > 100,
     'long reasons are truncated'
   )
   t.end()
 })
 
 t.test('rejects a frame with an incompatible protocol version', t => {
-  t.throws(() => openFrame(Buffer.from([0x20, 4])), /version 32/)
-  t.throws(() => openFrame(Buffer.alloc(0)), MalformedFrameError)
+  t.throws(() => parseFrameHeader(Buffer.from([0x20, 4])), /version 32/)
+  t.throws(() => parseFrameHeader(Buffer.alloc(0)), MalformedFrameError)
   t.end()
 })
 
 t.test('rejects numbers outside the safe integer range', t => {
   const tooLarge = Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f])
   const welcome = Buffer.concat([Buffer.from([0x10, 2, 1, 0x62]), tooLarge])
-  t.throws(() => decodeWelcome(openFrame(welcome).body), /safe integer range/)
+  t.throws(() => decodeWelcome(parseFrameHeader(welcome).body), /safe integer range/)
   const tooLong = Buffer.concat([Buffer.from([0x10, 2, 1, 0x62]), Buffer.alloc(12, 0x80)])
-  t.throws(() => decodeWelcome(openFrame(tooLong).body), /too long/)
+  t.throws(() => decodeWelcome(parseFrameHeader(tooLong).body), /too long/)
   const largest = new ByteWriter(8)
   largest.varint(Number.MAX_SAFE_INTEGER)
-  const { body } = openFrame(Buffer.concat([Buffer.from([0x10, 2]), largest.finish()]))
+  const { body } = parseFrameHeader(Buffer.concat([Buffer.from([0x10, 2]), largest.finish()]))
   t.equal(body.varint(), Number.MAX_SAFE_INTEGER)
   t.end()
 })
 
 t.test('rejects an oversized list of removed members and an invalid hello', t => {
   const members = Array.from({ length: 4096 }, (_, i) => ({ group: i, id: i + 1 }))
-  const frame = encodeGone({ node: 'b', incarnation: 1, members })
-  t.strictSame(decodeGone(openFrame(frame).body).members, members)
-  const over = encodeGone({ node: 'b', incarnation: 1, members: [...members, { group: 1, id: 1 }] })
-  t.throws(() => decodeGone(openFrame(over).body), /number of members/)
+  const frame = encodeMemberNotFound({ node: 'b', incarnation: 1, members })
+  t.strictSame(decodeMemberNotFound(parseFrameHeader(frame).body).members, members)
+  const over = encodeMemberNotFound({ node: 'b', incarnation: 1, members: [...members, { group: 1, id: 1 }] })
+  t.throws(() => decodeMemberNotFound(parseFrameHeader(over).body), /number of members/)
   const hello = { lane: 1, node: '', incarnation: 1, target: 'b', targetIncarnation: 0, address } as const
   t.throws(
-    () => decodeHello(openFrame(encodeHello({ ...hello, header: Buffer.alloc(0) })).body),
+    () => decodeHello(parseFrameHeader(encodeHello({ ...hello, header: Buffer.alloc(0) })).body),
     /node name is empty/
   )
   t.throws(() => encodeHello({ ...hello, header: Buffer.alloc(70_000) }), { name: 'RangeError' })

@@ -203,7 +203,7 @@ t.test('FaultyFileSystem', async t => {
     t.equal(fs.contentOf('/d/f')[10], 3)
     t.same([...fs.contentOf('/d/f').subarray(19, 26)], [1, 0, 0, 0, 0, 0, 1])
     const { operations } = fs
-    fs.stopAfter(2)
+    fs.crashAfter(2)
     file.writeNow([content], 0)
     t.throws(() => file.writeNow([content], 0), { name: 'CrashedError' })
     t.equal(fs.operations, operations + 2)

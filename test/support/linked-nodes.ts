@@ -9,8 +9,8 @@ import {
   type NodeCalls,
   OutboundCalls,
   type OutgoingCall,
-  openFrame,
   type PeerTarget,
+  parseFrameHeader,
   RejectedCall,
   ServedMethods
 } from '../../src/peers/index.js'
@@ -188,7 +188,7 @@ export class MemoryPipe {
   }
 
   #reader(channel: () => Channel): FrameReader {
-    return new FrameReader((bytes, start, end) => channel().onFrame(openFrame(bytes, start, end)))
+    return new FrameReader((bytes, start, end) => channel().onFrame(parseFrameHeader(bytes, start, end)))
   }
 
   #carry(buffers: readonly Buffer[], reader: FrameReader, sender: () => Channel): boolean {

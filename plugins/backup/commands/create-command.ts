@@ -7,7 +7,7 @@ import type {
   BackupStarted,
   BackupStatus
 } from '../backup-status.js'
-import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
+import { isContextMissing, NOT_CURRENT_EXIT_CODE, readBackupGaps } from '../gaps.js'
 import { describeContext, joinLines } from './output.js'
 
 const POLL_MS = 250
@@ -41,16 +41,16 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
     if (last?.folder !== folder) throw new Error(`The node is no longer writing ${folder}. ${ADVICE}`)
     for (const warning of last.warnings) warn(warning)
     const text = joinLines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
-    return { text, exitCode: gapsOf(last).length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
+    return { text, exitCode: readBackupGaps(last).length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
   }
 }
 
 function describeReport(report: BackupReport): string[] {
-  const gaps = gapsOf(report)
+  const gaps = readBackupGaps(report)
   return [
     `The backup in ${report.folder} ${gaps.length === 0 ? 'is complete' : 'was written, but is NOT CURRENT'}: ${describeBytes(report)}`,
     ...report.contexts.map(({ name, lastToken }) => describeContext(name, lastToken, gaps)),
-    ...gaps.filter(isMissing).map(({ context }) => `  ${context}: missing`),
+    ...gaps.filter(isContextMissing).map(({ context }) => `  ${context}: missing`),
     ...report.removed.map(folder => `Removed the older backup ${folder}`)
   ]
 }

@@ -1,4 +1,4 @@
-import { type Gap, gapsOf } from '../gaps.js'
+import { type BackupGap, readBackupGaps } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 
 export function joinLines(texts: readonly string[]): string {
@@ -14,7 +14,7 @@ export function describeBackup({ node, takenAtMs, version }: Manifest): string {
 export function describeContext(
   name: string,
   lastToken: number,
-  gaps: readonly Gap[],
+  gaps: readonly BackupGap[],
   newName = name
 ): string {
   const isStale = gaps.some(({ context }) => context === name)
@@ -23,7 +23,7 @@ export function describeContext(
 
 /** Returns the warnings of a backup. Adds one if the backup is not current, or if its manifest does not say. */
 export function stalenessWarnings(manifest: Manifest): string[] {
-  if (gapsOf(manifest).length > 0)
+  if (readBackupGaps(manifest).length > 0)
     return [
       'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. If possible, use a current backup from another node.',
       ...manifest.warnings

@@ -1,22 +1,26 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { ParsedArguments } from '../../../src/cli/index.js'
-import { BackedUpMetadata, DELETES_LAST_COPY, type NodeDescription } from '../../../src/cluster/index.js'
-import { savedFirstToken } from '../../../src/eventstore/index.js'
 import {
+  BackedUpMetadata,
+  DELETES_LAST_COPY_PROPERTY,
+  type NodeDescription
+} from '../../../src/cluster/index.js'
+import { firstTokenOfCheckpoint } from '../../../src/eventstore/index.js'
+import {
+  findTlsEnablingProperty,
   formatAddress,
   type Kernel,
   nodeIdentity,
-  type Settings,
-  tlsEnabledBy
+  type Settings
 } from '../../../src/kernel/index.js'
 import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
-import { gapsOf } from '../gaps.js'
+import { corruptBackupError, type RestoreTarget } from '../backup-file-restorer.js'
+import { readBackupGaps } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 import { nodeDirectories } from '../node-directories.js'
 import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
-import { corruptBackupError, type RestoreTarget } from '../restored-files.js'
 import { openBackup } from '../verify.js'
 import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
@@ -93,7 +97,7 @@ function describeNode(settings: Settings): NodeDescription {
 }
 
 function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string {
-  const scheme = tlsEnabledBy(settings, 'http') === undefined ? 'http' : 'https'
+  const scheme = findTlsEnablingProperty(settings, 'http') === undefined ? 'http' : 'https'
   const path = (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
   return `${scheme}://${formatAddress(host, httpPort)}${path}`
 }
@@ -113,8 +117,8 @@ function chooseContexts(manifest: Manifest, parsed: ParsedArguments): ReadonlyMa
 
 function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<string, string>): void {
   const truncated = contexts
-    .filter(({ name, checkpoint }) => names.has(name) && savedFirstToken(checkpoint) > 0)
-    .map(({ name, checkpoint }) => `${name} starts at token ${savedFirstToken(checkpoint)}`)
+    .filter(({ name, checkpoint }) => names.has(name) && firstTokenOfCheckpoint(checkpoint) > 0)
+    .map(({ name, checkpoint }) => `${name} starts at token ${firstTokenOfCheckpoint(checkpoint)}`)
   if (truncated.length > 0)
     throw new Error(
       `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without them, run the command again with --yes`
@@ -122,7 +126,7 @@ function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<stri
 }
 
 function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>): string[] {
-  const gaps = gapsOf(manifest)
+  const gaps = readBackupGaps(manifest)
   return [
     describeBackup(manifest),
     ...manifest.contexts
@@ -133,10 +137,10 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
       ]),
     ...stalenessWarnings(manifest),
     ...new BackedUpMetadata(manifest.admin).state.contexts
-      .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY in metaData)
+      .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY_PROPERTY in metaData)
       .map(
         ({ name }) =>
-          `${DELETES_LAST_COPY} was disabled for ${names.get(name)}, so that retention does not delete the restored events.`
+          `${DELETES_LAST_COPY_PROPERTY} was disabled for ${names.get(name)}, so that retention does not delete the restored events.`
       ),
     'Reset every projection that has read beyond these tokens. The node reports such projections in its log and health details when they connect.'
   ]

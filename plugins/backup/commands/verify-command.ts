@@ -1,5 +1,5 @@
 import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
-import { gapsOf, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
+import { NOT_CURRENT_EXIT_CODE, readBackupGaps } from '../gaps.js'
 import { openBackup, verifyContextFiles } from '../verify.js'
 import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
@@ -12,7 +12,7 @@ export async function verifyCommand(
   fs: FileSystem = new NodeFileSystem()
 ): Promise<{ text: string; exitCode: number }> {
   const { manifest, problems } = await openBackup(fs, directory)
-  const gaps = gapsOf(manifest)
+  const gaps = readBackupGaps(manifest)
   const report = [describeBackup(manifest), ...problems.map(problem => `  ${problem}`)]
   const intact: string[] = []
   for (const context of manifest.contexts) {

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import {
   BACKUP_SUFFIX,
+  firstTokenOfCheckpoint,
   type PinnedContext,
-  type PinnedSegment,
-  savedFirstToken
+  type PinnedSegment
 } from '../../../src/eventstore/index.js'
 import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
@@ -24,7 +24,7 @@ import {
   throttled,
   writeFile
 } from '../files.js'
-import { describeGaps, type Gap } from '../gaps.js'
+import { type BackupGap, describeGaps } from '../gaps.js'
 import {
   type BackupFile,
   CONTEXTS_DIRECTORY,
@@ -97,7 +97,7 @@ export class BackupWriter {
     return manifest
   }
 
-  #buildManifest(contexts: readonly SavedContext[], allGaps: readonly Gap[]): Manifest {
+  #buildManifest(contexts: readonly SavedContext[], allGaps: readonly BackupGap[]): Manifest {
     const { state, node, takenAtMs, storedOnly } = this.options
     const excluded = allGaps.filter(({ cause }) => storedOnly && cause === 'notStored')
     const gaps = allGaps.filter(gap => !excluded.includes(gap))
@@ -107,9 +107,9 @@ export class BackupWriter {
         `The node does not store ${excluded.map(({ context }) => context).join(', ')}: back up these contexts on another node.`
       )
     for (const { name, checkpoint } of contexts)
-      if (savedFirstToken(checkpoint) > 0)
+      if (firstTokenOfCheckpoint(checkpoint) > 0)
         warnings.push(
-          `${name} starts at token ${savedFirstToken(checkpoint)}: retention has deleted the earlier events.`
+          `${name} starts at token ${firstTokenOfCheckpoint(checkpoint)}: retention has deleted the earlier events.`
         )
     const { owner, admin } = state
     const { version } = readProduct()

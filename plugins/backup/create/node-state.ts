@@ -2,7 +2,7 @@ import { ADMIN_CONTEXT, ADMIN_GROUP, BackedUpMetadata } from '../../../src/clust
 import type { EventStore, GroupCheckpoint, PinnedState, Sequencer } from '../../../src/eventstore/index.js'
 import { type Clock, sleep } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
-import type { Gap } from '../gaps.js'
+import type { BackupGap } from '../gaps.js'
 
 /** Cluster metadata and contexts of a node at one checkpoint. */
 export interface NodeState {
@@ -16,7 +16,7 @@ export interface NodeState {
     { readonly name: string; readonly directory: string; readonly readers: readonly string[] }
   >
   /** The contexts, including `_admin`, whose data is missing or may be stale. Each context has at most one entry. */
-  readonly gaps: readonly Gap[]
+  readonly gaps: readonly BackupGap[]
 }
 
 export interface NodeStateOptions {
@@ -84,7 +84,7 @@ function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeS
   if (admin === undefined || saved?.state.cluster === undefined)
     throw new ServerError('AXONIQ-7000', 'This node is not in a cluster, so it has nothing to back up')
   const stored = new Map(saved.storedContexts.map(context => [context.group, context]))
-  const gaps: Gap[] = saved.state.contexts
+  const gaps: BackupGap[] = saved.state.contexts
     .filter(({ group }) => !stored.has(group))
     .map(({ name }) => ({ context: name, cause: 'notStored' }))
   const { corruptContexts } = eventStore

@@ -1,7 +1,12 @@
-import { formatRanges, joinRanges, savedFirstToken, subtractRanges } from '../../../src/eventstore/index.js'
+import {
+  firstTokenOfCheckpoint,
+  formatRanges,
+  mergeRanges,
+  subtractRanges
+} from '../../../src/eventstore/index.js'
 import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
-import { gapsOf } from '../gaps.js'
+import { readBackupGaps } from '../gaps.js'
 import type { SavedContext } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
 
@@ -51,7 +56,7 @@ export async function planPruning(
       // Group numbers are never reused, so a context that was recreated under the same name does not match.
       const witnesses = others.flatMap(other => replicaOf(other, group) ?? [])
       const expiredBefore = policy.pruneExpired
-        ? savedFirstToken(replicaOf(backups[0]!, group)?.context.checkpoint)
+        ? firstTokenOfCheckpoint(replicaOf(backups[0]!, group)?.context.checkpoint)
         : 0
       const reason = await uniqueContent(replica, witnesses, expiredBefore, checks)
       if (reason !== undefined) reasons.push(reason)
@@ -103,7 +108,7 @@ async function hasCurrent(backups: readonly Backup[], checks: ReplicaChecks): Pr
 }
 
 function isCurrent({ manifest }: Backup): boolean {
-  return gapsOf(manifest).length === 0
+  return readBackupGaps(manifest).length === 0
 }
 
 function replicasOf({ directory, manifest }: Backup): SavedReplica[] {
@@ -116,14 +121,14 @@ function replicaOf({ directory, manifest }: Backup, group: number): SavedReplica
 }
 
 /** Returns the token ranges that a group loses by pruning: those in `removed` with no intact copy in `remaining`. Sorted ascending. */
-export async function lostTokens(
+export async function tokenRangesLostByPruning(
   group: number,
   removed: readonly Backup[],
   remaining: readonly Backup[],
   checks: Pick<ReplicaChecks, 'isIntact'>
 ): Promise<TokenRange[]> {
   const replicasIn = (backups: readonly Backup[]) => backups.flatMap(backup => replicaOf(backup, group) ?? [])
-  let lost = joinRanges(replicasIn(removed).map(tokensOf)).filter(([from, to]) => from < to)
+  let lost = mergeRanges(replicasIn(removed).map(tokensOf)).filter(([from, to]) => from < to)
   for (const witness of replicasIn(remaining)) {
     const rest = subtractRanges(lost, [tokensOf(witness)])
     if (countOf(rest) < countOf(lost) && (await checks.isIntact(witness))) lost = rest
@@ -132,7 +137,7 @@ export async function lostTokens(
 }
 
 function tokensOf({ context: { checkpoint } }: SavedReplica): TokenRange {
-  return [savedFirstToken(checkpoint), checkpoint.segments.nextToken]
+  return [firstTokenOfCheckpoint(checkpoint), checkpoint.segments.nextToken]
 }
 
 function countOf(ranges: readonly TokenRange[]): number {

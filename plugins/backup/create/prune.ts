@@ -9,11 +9,11 @@ import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../mani
 import { verifyContextFiles } from '../verify.js'
 import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
 import {
-  lostTokens,
   type PrunePolicy,
   planPruning,
   type ReplicaChecks,
-  type SavedReplica
+  type SavedReplica,
+  tokenRangesLostByPruning
 } from './prune-plan.js'
 
 export type PruneResult = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
@@ -85,7 +85,7 @@ async function describeExpired(
 ): Promise<string[]> {
   const warnings: string[] = []
   for (const { name, group } of remaining[0]!.manifest.contexts) {
-    const lost = await lostTokens(group, removed, remaining, checks)
+    const lost = await tokenRangesLostByPruning(group, removed, remaining, checks)
     if (lost.length > 0)
       warnings.push(
         `Events ${formatRanges(lost)} of ${name} are no longer in any backup: retention had deleted them.`

@@ -17,7 +17,7 @@ const PAUSE_MS_MAX = 2000
 const BUSY_UTILIZATION = 0.4
 
 /** Returns a hook that limits a backup to `timePercent` of the time on a busy node, and barely slows the backup on an idle node. */
-export function throttle(options: ThrottleOptions, signal: AbortSignal): ThrottleHook {
+export function createBackupThrottle(options: ThrottleOptions, signal: AbortSignal): ThrottleHook {
   const { timePercent, clock, measureUtilization } = options
   let load = 1
   const costMs = (workedMs: number) => Math.max(workedMs * (100 / timePercent - 1) * load, PAUSE_MS_MIN)

@@ -16,7 +16,7 @@ export const SUCCEEDED = { 200: { description: 'The change succeeded', schema: C
 export const ACCEPTED = { 202: { description: 'The change was accepted', schema: ChangeResult } }
 
 /** The error codes of a failed membership change. */
-export const MEMBER_ERRORS = [
+export const MEMBERSHIP_CHANGE_ERRORS = [
   'AXONIQ-1301',
   'AXONIQ-2307',
   'AXONIQ-2309',
@@ -27,17 +27,19 @@ export const MEMBER_ERRORS = [
 ] as const
 
 /** Returns a 200 response with a `ChangeResult`. */
-export function succeeded(message: string) {
+export function succeededResponse(message: string) {
   return { json: { success: true, message } }
 }
 
 /** Returns a 202 response with a `ChangeResult`, for a change that may still be in progress. */
-export function accepted(message: string) {
-  return { status: 202, ...succeeded(message) }
+export function acceptedResponse(message: string) {
+  return { status: 202, ...succeededResponse(message) }
 }
 
 /** Fills in the default role. The cluster validates the roles. */
-export function withRoles(members: readonly { node: string; role?: string | undefined }[]): NodeAndRole[] {
+export function withDefaultRoles(
+  members: readonly { node: string; role?: string | undefined }[]
+): NodeAndRole[] {
   return members.map(({ node, role = 'PRIMARY' }) => ({ node, role }))
 }
 

@@ -1,9 +1,9 @@
 import type { AccessAdministration } from '../../../src/access/index.js'
 import { CHANGE_ERRORS, JoinClusterBody, Type } from '../../../src/api/index.js'
 import { type Administration, DEFAULT_INTERNAL_PORT } from '../../../src/cluster/index.js'
-import { bareHost, formatAddress } from '../../../src/kernel/index.js'
+import { formatAddress, stripIpv6Brackets } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACCEPTED, accepted, NodeParameter, SUCCEEDED, succeeded } from './changes.js'
+import { ACCEPTED, acceptedResponse, NodeParameter, SUCCEEDED, succeededResponse } from './changes.js'
 import { clusterTemplate } from './cluster-template.js'
 
 const COMMON = { group: 'Cluster', adminContext: true }
@@ -27,7 +27,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       query: Type.Object({ context: FirstContext }),
       async handle({ query }) {
         await administration.initialise([query.context])
-        return accepted('Accepted')
+        return acceptedResponse('Accepted')
       }
     }),
     defineRoute({
@@ -43,7 +43,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
         const contexts = [query.initialContext || query.context]
         await administration.initialise(contexts, query.dcb ? contexts : [])
         // Scripts retry until they see this exact text.
-        return accepted('Accepted init cluster request')
+        return acceptedResponse('Accepted init cluster request')
       }
     }),
     defineRoute({
@@ -67,13 +67,15 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       async handle({
         body: { internalHostName, internalGrpcPort: port = DEFAULT_INTERNAL_PORT, context = '', noContexts }
       }) {
-        const host = bareHost(internalHostName)
+        const host = stripIpv6Brackets(internalHostName)
         const names = [...new Set(context.split(',').map(name => name.trim()))].filter(name => name !== '')
         if (noContexts && names.length > 0)
           throw new BadRequest("'context' and 'noContexts' are mutually exclusive")
         const contexts = noContexts || names.length > 0 ? names : 'all'
         await administration.join({ first: { host, port }, contexts })
-        return accepted(`Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`)
+        return acceptedResponse(
+          `Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`
+        )
       }
     }),
     defineRoute({
@@ -87,7 +89,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       errors: ['AXONIQ-1301', 'AXONIQ-2310', ...CHANGE_ERRORS],
       async handle({ params: { node } }) {
         await administration.removeNode(node)
-        return succeeded(`Node ${node} removed`)
+        return succeededResponse(`Node ${node} removed`)
       }
     }),
     defineRoute({

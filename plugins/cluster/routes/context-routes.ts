@@ -10,23 +10,23 @@ import {
 import {
   ADMIN_CONTEXT,
   type Administration,
-  DELETED_EVENTS,
-  DELETES_LAST_COPY,
+  DELETED_EVENTS_PROPERTY,
+  DELETES_LAST_COPY_PROPERTY,
   ignoredProperties,
-  RETENTION_TIME
+  RETENTION_TIME_PROPERTY
 } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { findContext } from '../lookups.js'
+import { getContextOrThrow } from '../lookups.js'
 import {
   ACCEPTED,
-  accepted,
-  MEMBER_ERRORS,
+  acceptedResponse,
+  MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
   RemovalQuery,
   SUCCEEDED,
   stringifyValues,
-  succeeded,
-  withRoles
+  succeededResponse,
+  withDefaultRoles
 } from './changes.js'
 
 const NO_EFFECT = 'This version stores the value, but ignores it.'
@@ -43,9 +43,10 @@ const CONTEXT_PROPERTIES = [
     { key: `${kind}.segment-size`, description: `Size of each ${kind} file. ${NO_EFFECT}`, updatable: true }
   ]),
   ...Object.entries({
-    [RETENTION_TIME]: 'How long primaries retain events that a SECONDARY also stores, for example 30d.',
-    [DELETES_LAST_COPY]: `If true, and the context has no SECONDARY, events older than ${RETENTION_TIME} are permanently deleted on all nodes. That time must then include a unit.`,
-    [DELETED_EVENTS]:
+    [RETENTION_TIME_PROPERTY]:
+      'How long primaries retain events that a SECONDARY also stores, for example 30d.',
+    [DELETES_LAST_COPY_PROPERTY]: `If true, and the context has no SECONDARY, events older than ${RETENTION_TIME_PROPERTY} are permanently deleted on all nodes. That time must then include a unit.`,
+    [DELETED_EVENTS_PROPERTY]:
       'What happens when a DCB read or condition reaches deleted events: fail (default), or ignore to treat them as if they had never existed.',
     'snapshot.retention-time': `How long primaries retain snapshots. ${NO_EFFECT}`
   }).map(([key, description]) => ({ key, description, updatable: true }))
@@ -65,7 +66,7 @@ const CHANGE_MEMBER = {
   ...CHANGE,
   path: '/v1/context/:context/:node',
   params: Type.Object({ context: ContextParameter, node: NodeParameter }),
-  errors: ['AXONIQ-1302', ...MEMBER_ERRORS]
+  errors: ['AXONIQ-1302', ...MEMBERSHIP_CHANGE_ERRORS]
 } as const
 
 /** Returns the routes that list, create, change and delete contexts. */
@@ -73,7 +74,7 @@ export function contextRoutes(
   administration: Administration,
   options: { readonly developmentMode: boolean }
 ): HttpRoute[] {
-  const groupOf = (context: string) => findContext(administration, context).replicationGroup
+  const groupOf = (context: string) => getContextOrThrow(administration, context).replicationGroup
   const purge = defineRoute({
     ...CHANGE,
     method: 'DELETE',
@@ -124,7 +125,7 @@ export function contextRoutes(
           schema: Type.Array(
             Type.Object({ key: Type.String(), description: Type.String(), updatable: Type.Boolean() })
           ),
-          example: CONTEXT_PROPERTIES.filter(({ key }) => key === RETENTION_TIME)
+          example: CONTEXT_PROPERTIES.filter(({ key }) => key === RETENTION_TIME_PROPERTY)
         }
       },
       handle: () => ({ json: CONTEXT_PROPERTIES })
@@ -138,18 +139,18 @@ export function contextRoutes(
       details:
         'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`.',
       body: CreateContextBody,
-      errors: ['AXONIQ-1304', 'AXONIQ-2308', ...MEMBER_ERRORS],
+      errors: ['AXONIQ-1304', 'AXONIQ-2308', ...MEMBERSHIP_CHANGE_ERRORS],
       async handle({ body: { context, replicationGroup, roles = [], nodes = [], dcbContext, ...body } }) {
         const members = roles.length > 0 ? roles : nodes.map(node => ({ node }))
         const metaData = body.metaData && stringifyValues(body.metaData)
         await administration.createContext({
           context,
           replicationGroup,
-          roles: members.length > 0 ? withRoles(members) : undefined,
+          roles: members.length > 0 ? withDefaultRoles(members) : undefined,
           metaData,
           ...(dcbContext && { dcbContext })
         })
-        return accepted(`Context ${context} created${ignoredPropertiesNote(metaData)}`)
+        return acceptedResponse(`Context ${context} created${ignoredPropertiesNote(metaData)}`)
       }
     }),
     defineRoute({
@@ -162,7 +163,9 @@ export function contextRoutes(
         'This cannot be undone. The context stays available, and serves DCB calls once its events are indexed by tag.',
       async handle({ params: { context } }) {
         await administration.convertContext(context)
-        return accepted(`Context ${context} is being converted to a DCB context. This cannot be undone`)
+        return acceptedResponse(
+          `Context ${context} is being converted to a DCB context. This cannot be undone`
+        )
       }
     }),
     defineRoute({
@@ -180,7 +183,9 @@ export function contextRoutes(
       async handle({ params: { context }, body }) {
         const properties = stringifyValues(body)
         await administration.updateContext(context, properties)
-        return succeeded(`Properties of context ${context} updated${ignoredPropertiesNote(properties)}`)
+        return succeededResponse(
+          `Properties of context ${context} updated${ignoredPropertiesNote(properties)}`
+        )
       }
     }),
     defineRoute({
@@ -192,7 +197,7 @@ export function contextRoutes(
       query: RemovalQuery,
       async handle({ params: { context }, query }) {
         await administration.deleteContext(context, query)
-        return accepted(`Context ${context} removed`)
+        return acceptedResponse(`Context ${context} removed`)
       }
     }),
     defineRoute({
@@ -203,7 +208,7 @@ export function contextRoutes(
       query: Type.Object({ role: NodeRole }),
       async handle({ params: { context, node }, query: { role } }) {
         await administration.setMember(groupOf(context), { node, role })
-        return accepted(`Node ${node} added to context ${context} as ${role}`)
+        return acceptedResponse(`Node ${node} added to context ${context} as ${role}`)
       }
     }),
     defineRoute({
@@ -214,7 +219,7 @@ export function contextRoutes(
       query: RemovalQuery,
       async handle({ params: { context, node }, query }) {
         await administration.removeMember(groupOf(context), node, query)
-        return accepted(`Node ${node} removed from context ${context}`)
+        return acceptedResponse(`Node ${node} removed from context ${context}`)
       }
     }),
     ...(options.developmentMode ? [purge] : [])
@@ -226,5 +231,5 @@ function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}
   const keys = ignoredProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${RETENTION_TIME}, ${DELETES_LAST_COPY} and ${DELETED_EVENTS} have an effect`
+    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${RETENTION_TIME_PROPERTY}, ${DELETES_LAST_COPY_PROPERTY} and ${DELETED_EVENTS_PROPERTY} have an effect`
 }

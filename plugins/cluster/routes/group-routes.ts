@@ -1,16 +1,16 @@
 import { CHANGE_ERRORS, CreateGroupBody, GroupJson, NodeRole, Type } from '../../../src/api/index.js'
 import { type Administration, NODE_ROLES } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { findGroup } from '../lookups.js'
+import { getGroupOrThrow } from '../lookups.js'
 import {
   ACCEPTED,
-  accepted,
-  MEMBER_ERRORS,
+  acceptedResponse,
+  MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
   RemovalQuery,
   SUCCEEDED,
-  succeeded,
-  withRoles
+  succeededResponse,
+  withDefaultRoles
 } from './changes.js'
 
 const GroupParameter = Type.String({ description: 'Replication group name', examples: ['orders'] })
@@ -20,7 +20,7 @@ const CHANGE_MEMBER = {
   path: '/v1/replicationgroups/:group/:node',
   params: Type.Object({ group: GroupParameter, node: NodeParameter }),
   responses: ACCEPTED,
-  errors: ['AXONIQ-2108', ...MEMBER_ERRORS]
+  errors: ['AXONIQ-2108', ...MEMBERSHIP_CHANGE_ERRORS]
 } as const
 
 /** Returns the routes that manage replication groups, their members and their leaders. */
@@ -58,10 +58,10 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       summary: 'Create a replication group',
       body: CreateGroupBody,
       responses: ACCEPTED,
-      errors: ['AXONIQ-1305', 'AXONIQ-2308', ...MEMBER_ERRORS],
+      errors: ['AXONIQ-1305', 'AXONIQ-2308', ...MEMBERSHIP_CHANGE_ERRORS],
       async handle({ body: { name, roles = [] } }) {
-        await administration.createGroup(name, withRoles(roles))
-        return accepted(`Replication group ${name} created`)
+        await administration.createGroup(name, withDefaultRoles(roles))
+        return acceptedResponse(`Replication group ${name} created`)
       }
     }),
     defineRoute({
@@ -76,7 +76,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       errors: ['AXONIQ-2108', 'AXONIQ-2304', ...CHANGE_ERRORS],
       async handle({ params: { group }, query }) {
         await administration.deleteGroup(group, query)
-        return accepted(`Replication group ${group} removed`)
+        return acceptedResponse(`Replication group ${group} removed`)
       }
     }),
     defineRoute({
@@ -87,7 +87,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       query: Type.Object({ role: NodeRole }),
       async handle({ params: { group, node }, query: { role } }) {
         await administration.setMember(group, { node, role })
-        return accepted(`Node ${node} added to replication group ${group} as ${role}`)
+        return acceptedResponse(`Node ${node} added to replication group ${group} as ${role}`)
       }
     }),
     defineRoute({
@@ -98,7 +98,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       query: RemovalQuery,
       async handle({ params: { group, node }, query }) {
         await administration.removeMember(group, node, query)
-        return accepted(`Node ${node} removed from replication group ${group}`)
+        return acceptedResponse(`Node ${node} removed from replication group ${group}`)
       }
     }),
     defineRoute({
@@ -116,13 +116,15 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       responses: SUCCEEDED,
       errors: ['AXONIQ-1500', 'AXONIQ-2100', 'AXONIQ-2108', 'AXONIQ-2307'],
       async handle({ params, query }) {
-        const group = findGroup(administration, params.group)
+        const group = getGroupOrThrow(administration, params.group)
         const leaders: string[] = []
         for (const context of group.contexts) {
           const leader = await administration.transferLeadership(context, query.node || undefined)
           leaders.push(`${leader} leads ${context}`)
         }
-        return succeeded(leaders.length === 0 ? `${group.name} has no contexts to lead` : leaders.join(', '))
+        return succeededResponse(
+          leaders.length === 0 ? `${group.name} has no contexts to lead` : leaders.join(', ')
+        )
       }
     })
   ]

@@ -1,4 +1,4 @@
-import { QuarantineId, QuarantineStatus, RestoredEntry, Type } from '../../../src/api/index.js'
+import { QuarantineId, QuarantineRestoreResult, QuarantineStatus, Type } from '../../../src/api/index.js'
 import type { QuarantineManager } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 
@@ -27,7 +27,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
         { as: Type.String() },
         { description: 'The name of the new context', examples: [{ as: 'orders-recovered' }] }
       ),
-      responses: { 200: { description: 'What was restored', schema: RestoredEntry } },
+      responses: { 200: { description: 'What was restored', schema: QuarantineRestoreResult } },
       errors: ['AXONIQ-1302', 'AXONIQ-1304', 'AXONIQ-1900', 'AXONIQ-2308', 'AXONIQ-9000'],
       handle: async ({ params, body }) => ({ json: await quarantine.restore(params.id, body.as) })
     }),

@@ -1,8 +1,8 @@
 import { ContextJson, ContextName, MemberJson, Type } from '../../../src/api/index.js'
 import type { Administration } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { findGroup } from '../lookups.js'
-import { SUCCEEDED, succeeded } from './changes.js'
+import { getGroupOrThrow } from '../lookups.js'
+import { SUCCEEDED, succeededResponse } from './changes.js'
 
 const LIST = { method: 'GET', anyContext: true } as const
 const LOCAL_VIEW = 'As seen by this node'
@@ -58,7 +58,7 @@ export function raftRoutes(administration: Administration): HttpRoute[] {
       params: Type.Object({ group: GroupName }),
       responses: { 200: { description: LOCAL_VIEW, schema: Type.Array(MemberJson) } },
       errors: ['AXONIQ-2108'],
-      handle: ({ params }) => ({ json: findGroup(administration, params.group).roles })
+      handle: ({ params }) => ({ json: getGroupOrThrow(administration, params.group).roles })
     }),
     defineRoute({
       // This changes state, but existing scripts call it with GET.
@@ -70,7 +70,7 @@ export function raftRoutes(administration: Administration): HttpRoute[] {
       responses: SUCCEEDED,
       errors: ['AXONIQ-1302', 'AXONIQ-1500', 'AXONIQ-2100'],
       handle: async ({ context }) =>
-        succeeded(`${await administration.transferLeadership(context)} leads ${context}`)
+        succeededResponse(`${await administration.transferLeadership(context)} leads ${context}`)
     })
   ]
 }

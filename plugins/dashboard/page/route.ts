@@ -18,12 +18,12 @@ addEventListener('hashchange', () => {
 })
 
 export function link(view: string, parameters: Parameters = {}): string {
-  const query = queryText(parameters)
+  const query = encodeQueryString(parameters)
   return query === '' ? `#${view}` : `#${view}?${query}`
 }
 
 /** Encodes parameters as a query string, omitting undefined values. */
-export function queryText(parameters: Parameters): string {
+export function encodeQueryString(parameters: Parameters): string {
   const defined = Object.entries(parameters).filter(([, value]) => value !== undefined)
   return new URLSearchParams(defined.map(([name, value]) => [name, String(value)])).toString()
 }

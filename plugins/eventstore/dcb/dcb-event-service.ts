@@ -4,10 +4,10 @@ import {
   dcbFeature,
   type EventStore,
   encodeRetryMarker,
+  estimateSelectionMemoryBytes,
   isConflict,
   keyedSnapshotFeature,
-  type MatchedEvent,
-  selectionBytesMax
+  type MatchedEvent
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
@@ -31,7 +31,7 @@ const EMPTY = Buffer.alloc(0)
 export function dcbEventMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
-  const reading = { ...options, heldBytes: selectionBytesMax }
+  const reading = { ...options, heldBytes: estimateSelectionMemoryBytes }
   const sourceMethod = (path: string, respond: typeof source) =>
     streamedMethod(path, 'LIST_EVENTS', reading, (request, call) =>
       store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))

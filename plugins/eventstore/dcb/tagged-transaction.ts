@@ -5,7 +5,7 @@ import {
   type ContextStore,
   checkTransactionSize,
   dcbFeature,
-  selectionBytesMax,
+  estimateSelectionMemoryBytes,
   withDcbEvent,
   withoutTags
 } from '../../../src/eventstore/index.js'
@@ -59,7 +59,9 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     const { condition } = this.#request
     const messageBytes = Math.max(this.#messageBytes, this.#messages * EVENT_BYTES_MIN)
     return (
-      messageBytes + this.#eventBytes + (condition === undefined ? 0 : selectionBytesMax(condition.bytes))
+      messageBytes +
+      this.#eventBytes +
+      (condition === undefined ? 0 : estimateSelectionMemoryBytes(condition.bytes))
     )
   }
 

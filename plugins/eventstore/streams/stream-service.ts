@@ -54,7 +54,7 @@ export function streamService(
         kind: 'bidiStream',
         place: 'leader',
         isEndless: true,
-        finalAnswers: () => new OpenSegments(),
+        finalAnswers: () => new OpenSegmentTracker(),
         open: call => new OpenStreamCall(call, eventStore.get(call.context), readLimits)
       },
       leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) => create(streamsOf(call), request)),
@@ -111,7 +111,7 @@ const CONTROL_BYTES_MAX = 8
  * Tracks a client's open segments, so that the client can be sent a `closed` signal for each if the leader is lost. Failing the call is not
  * enough: Axon Framework would keep processing its buffered events concurrently with the segment's next owner.
  */
-export class OpenSegments implements FinalResponses {
+export class OpenSegmentTracker implements FinalResponses {
   readonly #segments = new Set<number>()
 
   note(response: Buffer): void {

@@ -17,7 +17,7 @@ import {
 } from '../../../src/wire/index.js'
 import { emptyResponseMethod, leaderMethod } from '../methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
-import { ChangeStream } from './change-stream.js'
+import { TransformEventsCall } from './transform-events-call.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
 /** Field numbers of `TransformRequest.replace_event` and `TransformedEvent.event` in event.proto. */
@@ -38,7 +38,7 @@ export function transformationService(eventStore: EventStore, options: Transform
   }
   const calls = (call: ServerCall) => storeOf(call).feature(transformationFeature)
   const preparing = { place: 'leader', operation: 'PREPARE_TRANSFORMATION' } as const
-  const streams = new Set<ChangeStream>()
+  const streams = new Set<TransformEventsCall>()
   return {
     // Fail the remaining streams at shutdown, because the Java connector never closes them, even when it is done.
     drain() {
@@ -77,7 +77,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         // Fail the call if its route changes. Completing it with OK would tell the client that all its requests were stored.
         isEndless: true,
         open: call =>
-          new ChangeStream(call, {
+          new TransformEventsCall(call, {
             store: storeOf(call),
             streams,
             read: message => readRequest(message, call, options)

@@ -9,7 +9,7 @@ import {
   type HttpRoute,
   missingNodeHeaders
 } from '../../../src/wire/index.js'
-import { BY_COMPONENT, inScope, listResponse } from './cluster-lists.js'
+import { COMPONENT_LIST_INPUT, createScopeFilter, listResponse } from './cluster-lists.js'
 
 type Client = ListedClient & { readonly node: string }
 
@@ -30,7 +30,7 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
     }),
     defineRoute({
       ...LIST,
-      ...BY_COMPONENT,
+      ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/instances',
       summary: 'List the clients of an application',
       responses: CLIENTS,
@@ -52,7 +52,9 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
         const lists = await Promise.all(names.map(name => activity.list(name)))
         const [platform = {}, command = {}, query = {}] = lists.map(({ rows }) =>
           Object.fromEntries(
-            rows.filter(inScope({ rights })).map(row => [row.streamId, `${row.clientId}.${row.context}`])
+            rows
+              .filter(createScopeFilter({ rights }))
+              .map(row => [row.streamId, `${row.clientId}.${row.context}`])
           )
         )
         return {

@@ -5,7 +5,7 @@ import type { ClusterRows } from '../../../src/messaging/index.js'
 import { type CallRights, missingNodeHeaders } from '../../../src/wire/index.js'
 
 /** The input of a route that lists something for one application. */
-export const BY_COMPONENT = {
+export const COMPONENT_LIST_INPUT = {
   params: Type.Object({ component: ComponentName }),
   query: Type.Object({
     context: Type.String({
@@ -15,14 +15,14 @@ export const BY_COMPONENT = {
   })
 }
 
-/** A request for a list. `contexts` has the format of the `context` parameter of `BY_COMPONENT`. */
+/** A request for a list. `contexts` has the format of the `context` parameter of `COMPONENT_LIST_INPUT`. */
 export interface ListScope {
   readonly rights: CallRights
   readonly contexts?: string | undefined
 }
 
 /** Returns a filter that keeps a row only if its context was requested and the caller may see that context. */
-export function inScope({
+export function createScopeFilter({
   rights,
   contexts = ''
 }: ListScope): (row: { readonly context: string }) => boolean {
@@ -38,5 +38,5 @@ export async function listResponse<Row extends { readonly context: string }, Jso
   toJson: (rows: ClusterRows<Row>['rows']) => Json
 ) {
   const list = await pending
-  return { headers: missingNodeHeaders(list), json: toJson(list.rows.filter(inScope(scope))) }
+  return { headers: missingNodeHeaders(list), json: toJson(list.rows.filter(createScopeFilter(scope))) }
 }

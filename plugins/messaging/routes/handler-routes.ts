@@ -8,7 +8,7 @@ import {
   type HttpRoute,
   missingNodeHeaders
 } from '../../../src/wire/index.js'
-import { BY_COMPONENT, inScope, type ListScope, listResponse } from './cluster-lists.js'
+import { COMPONENT_LIST_INPUT, createScopeFilter, type ListScope, listResponse } from './cluster-lists.js'
 
 const COMMANDS = { method: 'GET', operation: 'AUTHENTICATED', group: 'Commands', adminContext: true } as const
 const QUERIES = { method: 'GET', operation: 'AUTHENTICATED', group: 'Queries' } as const
@@ -64,7 +64,7 @@ function commandRoutes({ activity, node: self }: Messaging): HttpRoute[] {
     }),
     defineRoute({
       ...COMMANDS,
-      ...BY_COMPONENT,
+      ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/commands',
       summary: 'List the commands that an application handles',
       responses: clusterWideResponse('Sorted by name', Type.Array(Type.Object({ name: CommandName }))),
@@ -151,7 +151,7 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
     }),
     defineRoute({
       ...QUERIES,
-      ...BY_COMPONENT,
+      ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/queries',
       summary: 'List the queries that an application handles',
       responses: clusterWideResponse(
@@ -167,7 +167,7 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
     }),
     defineRoute({
       ...QUERIES,
-      ...BY_COMPONENT,
+      ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/subscription-query-metric',
       summary: 'Count the subscription queries that an application has started',
       responses: SUBSCRIPTIONS,
@@ -176,7 +176,7 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
     }),
     defineRoute({
       ...QUERIES,
-      ...BY_COMPONENT,
+      ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/subscription-query-metric/query/:query',
       summary: 'Count the subscriptions to a query across all applications',
       params: Type.Object({ component: ComponentName, query: QueryName }),
@@ -211,7 +211,7 @@ async function countHandled(activity: Messaging['activity'], kind: MessageKind, 
     activity.list(kind === 'command' ? 'handledCommands' : 'handledQueries')
   ])
   const shares = groupBy(handled.rows, ({ context, name, clientId }) => `${context}\n${name}\n${clientId}`)
-  const rows = [...handlers.rows].filter(inScope({ rights })).flatMap(handler => {
+  const rows = [...handlers.rows].filter(createScopeFilter({ rights })).flatMap(handler => {
     const { clientId, context, componentName } = handler
     const names = 'commands' in handler ? handler.commands : handler.queries.map(({ name }) => name)
     return names.map(name => {

@@ -27,7 +27,7 @@ import {
   type RouteRequest,
   ServerError
 } from '../../../src/wire/index.js'
-import { BY_COMPONENT, inScope, type ListScope } from './cluster-lists.js'
+import { COMPONENT_LIST_INPUT, createScopeFilter, type ListScope } from './cluster-lists.js'
 
 const COMPONENT_PROCESSOR = '/v1/components/:component/processors/:processor'
 const COMMON = { group: 'Event processors', adminContext: true }
@@ -97,7 +97,7 @@ export function processorRoutes({ processors, processorBalancer, served }: Messa
     const { statuses, silent } = await processors.gather()
     const { component } = scope
     const selected = statuses
-      .filter(inScope(scope))
+      .filter(createScopeFilter(scope))
       .filter(status => component === undefined || componentsOf(status).includes(component))
     return {
       headers: missingNodeHeaders({ silent }, { silent: served.disconnectedNodes }),
@@ -159,7 +159,7 @@ export function processorRoutes({ processors, processorBalancer, served }: Messa
     }),
     defineRoute({
       ...LIST,
-      ...BY_COMPONENT,
+      ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/processors',
       summary: 'List the event processors of an application',
       responses: clusterWideResponse(LIST_NOTE, Type.Array(ComponentProcessorJson)),
@@ -192,8 +192,8 @@ export function processorRoutes({ processors, processorBalancer, served }: Messa
       path: '/v1/components/:component/processors/loadbalance/strategies',
       operation: 'GET_EVENT_PROCESSORS_STRATEGIES',
       summary: 'Get the load-balancing strategy of each processor of an application',
-      params: BY_COMPONENT.params,
-      query: Type.Object({ context: Type.Optional(BY_COMPONENT.query.properties.context) }),
+      params: COMPONENT_LIST_INPUT.params,
+      query: Type.Object({ context: Type.Optional(COMPONENT_LIST_INPUT.query.properties.context) }),
       responses: clusterWideResponse(
         'The strategies by `fullName`',
         Type.Dictionary(Type.String(), { examples: [{ 'orders@4e3b': 'threadNumber' }] })

@@ -12,7 +12,7 @@ import {
   type HandshakeTranscript,
   type Hello,
   newNonce,
-  type OpenedFrame
+  type ParsedFrame
 } from '../../../src/peers/index.js'
 import type { PortTls } from '../../../src/wire/index.js'
 import { FrameSocket } from '../sockets/frame-socket.js'
@@ -20,7 +20,7 @@ import type { LocalIdentity } from '../sockets/identity.js'
 
 /** Handles the frames of an inbound connection after the handshake. */
 export interface LaneHandler {
-  onFrame(frame: OpenedFrame): void
+  onFrame(frame: ParsedFrame): void
   onDrain?(): void
   /** Returns the last frame to send when this node shuts down. */
   goodbye?(): Buffer
@@ -104,14 +104,14 @@ export class InboundConnection {
     else this.frames.refuse(error)
   }
 
-  #onFrame(frame: OpenedFrame): void {
+  #onFrame(frame: ParsedFrame): void {
     if (frame.kind === FrameKind.refusal) this.refuse(new Error(decodeRefusal(frame.body)))
     else if (this.#transcript !== undefined) this.#onProof(frame, this.#transcript)
     else if (this.#handler === undefined) this.#onHello(frame)
     else this.#handler.onFrame(frame)
   }
 
-  #onHello({ kind, body }: OpenedFrame): void {
+  #onHello({ kind, body }: ParsedFrame): void {
     if (kind !== FrameKind.hello) body.fail('the first frame is not a hello')
     const hello = decodeHello(body)
     const mismatch = this.#checkCertificate(hello)
@@ -129,7 +129,7 @@ export class InboundConnection {
     this.frames.write(encodeChallenge(challenge))
   }
 
-  #onProof({ kind, body }: OpenedFrame, transcript: HandshakeTranscript): void {
+  #onProof({ kind, body }: ParsedFrame, transcript: HandshakeTranscript): void {
     if (kind !== FrameKind.proof) body.fail('expected a proof of the internal token')
     const { hello } = transcript
     const { tokens } = this.listener.options.identity

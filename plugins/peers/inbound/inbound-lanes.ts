@@ -2,7 +2,7 @@ import type { TransportReceiver } from '../../../src/consensus/index.js'
 import type { Clock, Logger } from '../../../src/kernel/index.js'
 import {
   type CallCounters,
-  encodeGone,
+  encodeMemberNotFound,
   type Hello,
   Lane,
   type ServedMethods
@@ -42,7 +42,7 @@ export class InboundLanes {
     const { node, incarnation } = this.options.identity
     return new InboundRaftLane(hello.node, this.options, {
       stats,
-      refuse: members => void frames.write(encodeGone({ node, incarnation, members }))
+      refuse: members => void frames.write(encodeMemberNotFound({ node, incarnation, members }))
     })
   }
 

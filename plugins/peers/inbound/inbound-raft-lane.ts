@@ -1,5 +1,5 @@
 import { FrameAssembler, type GroupMessage, type TransportReceiver } from '../../../src/consensus/index.js'
-import { FrameKind, type GroupMember, type OpenedFrame } from '../../../src/peers/index.js'
+import { FrameKind, type GroupMember, type ParsedFrame } from '../../../src/peers/index.js'
 import type { InboundStats, LaneHandler } from './inbound-connection.js'
 
 export interface InboundRaftLaneOptions {
@@ -30,11 +30,11 @@ export class InboundRaftLane implements LaneHandler {
     this.#assembler = new FrameAssembler(options)
   }
 
-  onFrame(frame: OpenedFrame): void {
+  onFrame(frame: ParsedFrame): void {
     const { stats } = this.replies
     stats.frames++
     stats.bytes += frame.length
-    const messages = this.#addressed(this.#read(frame))
+    const messages = this.#dropMisaddressed(this.#read(frame))
     if (messages.length === 0) return
     stats.messages += messages.length
     this.options.receiver()?.received(this.node, messages)
@@ -42,7 +42,7 @@ export class InboundRaftLane implements LaneHandler {
 
   onEnd(): void {}
 
-  #read({ kind, body, bytes }: OpenedFrame): readonly GroupMessage[] {
+  #read({ kind, body, bytes }: ParsedFrame): readonly GroupMessage[] {
     if (kind === FrameKind.messages) return this.#assembler.messages(body, bytes)
     if (kind !== FrameKind.chunk) return []
     const message = this.#assembler.chunk(body)
@@ -50,7 +50,7 @@ export class InboundRaftLane implements LaneHandler {
   }
 
   /** Drops messages addressed to a former member, so that this node's current member never sees them. Notifies the sender. */
-  #addressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
+  #dropMisaddressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
     const receiver = this.options.receiver()
     const isMember = ({ group, message }: GroupMessage) => receiver?.isMember?.(group, message.to) ?? true
     if (messages.every(isMember)) return messages

@@ -1,7 +1,13 @@
 import type { Socket } from 'node:net'
 import { groupBy, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
-import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
-import { connectionBudget, TcpListener } from '../../../src/wire/index.js'
+import {
+  encodeMemberNotFound,
+  encodeWelcome,
+  type Hello,
+  Lane,
+  RefusalLog
+} from '../../../src/peers/index.js'
+import { maxConnectionsForPort, TcpListener } from '../../../src/wire/index.js'
 import type { FrameSocket } from '../sockets/frame-socket.js'
 import {
   type ConnectionOwner,
@@ -110,7 +116,7 @@ export class PeerListener implements ConnectionOwner {
       (hello.targetIncarnation === 0 || hello.targetIncarnation === incarnation)
     if (!isTarget) {
       this.stats.refused++
-      connection.frames.endWith(encodeGone({ node, incarnation, members: [] }))
+      connection.frames.endWith(encodeMemberNotFound({ node, incarnation, members: [] }))
       return undefined
     }
     if (refusal !== undefined) {
@@ -151,7 +157,7 @@ export class PeerListener implements ConnectionOwner {
   }
 
   get #acceptedMax(): number {
-    return Math.min(this.#connectionsMax, connectionBudget('internal'))
+    return Math.min(this.#connectionsMax, maxConnectionsForPort('internal'))
   }
 
   get #connectionsMax(): number {

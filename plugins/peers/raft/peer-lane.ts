@@ -1,9 +1,9 @@
 import { type GroupMessage, packFrames } from '../../../src/consensus/index.js'
 import {
-  decodeGone,
+  decodeMemberNotFound,
   FrameKind,
-  type GoneNotice,
-  type OpenedFrame,
+  type MemberNotFoundNotice,
+  type ParsedFrame,
   type Welcome
 } from '../../../src/peers/index.js'
 import type { DisconnectKind } from '../sockets/peer-connection.js'
@@ -27,7 +27,7 @@ export interface LaneEvents {
   /** Called when the queue has drained. */
   onDrained(): void
   /** Called when the peer reports that it does not host some members. If `gone` lists none, the wrong node or process was reached. */
-  onGone(gone: GoneNotice): void
+  onGone(gone: MemberNotFoundNotice): void
 }
 
 /** Sends Raft messages to one peer over a dedicated connection. Messages may be lost while disconnected; Raft retransmits them. */
@@ -94,8 +94,8 @@ export class PeerLane {
     this.connection.close()
   }
 
-  #onFrame({ kind, body }: OpenedFrame): void {
-    if (kind === FrameKind.gone) this.events.onGone(decodeGone(body))
+  #onFrame({ kind, body }: ParsedFrame): void {
+    if (kind === FrameKind.gone) this.events.onGone(decodeMemberNotFound(body))
   }
 
   #sendFrame(): boolean {

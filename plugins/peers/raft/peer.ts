@@ -1,6 +1,6 @@
 import { type GroupMessage, MessageType, type TransportReceiver } from '../../../src/consensus/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
-import { type GoneNotice, Lane, type Welcome } from '../../../src/peers/index.js'
+import { Lane, type MemberNotFoundNotice, type Welcome } from '../../../src/peers/index.js'
 import type { DisconnectKind } from '../sockets/peer-connection.js'
 import { type LaneOptions, PeerLane } from './peer-lane.js'
 
@@ -118,7 +118,7 @@ export class Peer {
     this.#notify(receiver => receiver.ended(target))
   }
 
-  #onGone({ node, incarnation, members }: GoneNotice): void {
+  #onGone({ node, incarnation, members }: MemberNotFoundNotice): void {
     const { target, log } = this.options
     if (members.length === 0) {
       const fields = { node: target, found: node, incarnation }

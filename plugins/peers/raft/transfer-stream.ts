@@ -5,7 +5,7 @@ import {
   encodeStreamEnd,
   FRAME_BYTES_MAX,
   FrameKind,
-  type OpenedFrame
+  type ParsedFrame
 } from '../../../src/peers/index.js'
 import type { FrameSocket } from '../sockets/frame-socket.js'
 
@@ -68,7 +68,7 @@ export class TransferStream implements PeerStream {
     }
   }
 
-  onFrame({ kind, body }: OpenedFrame): void {
+  onFrame({ kind, body }: ParsedFrame): void {
     if (kind === FrameKind.streamChunk && !this.#hasRemoteEnded) {
       const chunk = body.bytes(body.remaining)
       this.#received.push(chunk)

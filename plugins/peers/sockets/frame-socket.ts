@@ -8,15 +8,15 @@ import {
   FrameReader,
   lengthPrefix,
   MalformedFrameError,
-  type OpenedFrame,
-  openFrame
+  type ParsedFrame,
+  parseFrameHeader
 } from '../../../src/peers/index.js'
 
 /** A socket error. For TLS errors, `reason` tells the operator what to do. */
 export type SocketError = NodeJS.ErrnoException & { readonly reason?: string }
 
 export interface FrameSocketEvents {
-  onFrame(frame: OpenedFrame): void
+  onFrame(frame: ParsedFrame): void
   /** Called when the socket is writable again after `write` returned false. */
   onDrain(): void
   /** Called when the input is not a valid frame. The listener must close the connection. */
@@ -164,7 +164,7 @@ export class FrameSocket {
   #onFrame(bytes: Buffer, start: number, end: number): void {
     // The previous frame may have closed the connection.
     if (this.#isClosed || this.socket.destroyed) return
-    const frame = openFrame(bytes, start, end)
+    const frame = parseFrameHeader(bytes, start, end)
     if (frame.kind === FrameKind.ping) this.#sendPong()
     else this.events.onFrame(frame)
   }

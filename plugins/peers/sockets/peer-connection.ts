@@ -6,7 +6,7 @@ import {
   encodePing,
   FrameKind,
   MalformedFrameError,
-  type OpenedFrame,
+  type ParsedFrame,
   type PeerAddress
 } from '../../../src/peers/index.js'
 import { FrameSocket, type SocketError } from './frame-socket.js'
@@ -38,7 +38,7 @@ export interface ConnectionOptions {
 }
 
 export interface ConnectionEvents {
-  onFrame(frame: OpenedFrame): void
+  onFrame(frame: ParsedFrame): void
   /** Called when the connection is writable again after `write` returned false. */
   onDrain(): void
   /** Called once when the connection has closed, regardless of which side closed it, with an explanation if one is available. */
@@ -93,7 +93,7 @@ export class PeerConnection {
     this.#connectTimer.cancel()
   }
 
-  #onFrame(frame: OpenedFrame): void {
+  #onFrame(frame: ParsedFrame): void {
     if (frame.kind === FrameKind.pong) {
       this.#pongTimer?.cancel()
       this.#pongTimer = undefined
@@ -102,7 +102,7 @@ export class PeerConnection {
   }
 
   /** Advances the handshake. Returns false if the frame must not be passed on: it was a challenge, or authentication failed. */
-  #advanceHandshake(frame: OpenedFrame): boolean {
+  #advanceHandshake(frame: ParsedFrame): boolean {
     if (this.#handshake === undefined) return true
     try {
       if (frame.kind === FrameKind.challenge) {

@@ -3,7 +3,7 @@ import {
   decodeWelcome,
   FrameKind,
   type Lane,
-  type OpenedFrame,
+  type ParsedFrame,
   type Welcome
 } from '../../../src/peers/index.js'
 import type { LocalIdentity } from './identity.js'
@@ -40,7 +40,7 @@ export interface ReconnectOptions extends ConnectionOptions {
 export interface ReconnectEvents {
   onAttempt?(): void
   onOpen(welcome: Welcome): void
-  onFrame(frame: OpenedFrame): void
+  onFrame(frame: ParsedFrame): void
   /** Called when the connection is writable again after a write returned false. */
   onDrain(): void
   /** Called when the connection was lost or could not be established, with an explanation if one is available. */
@@ -128,7 +128,7 @@ export class ReconnectingConnection {
     this.events.onAttempt?.()
   }
 
-  #onFrame(frame: OpenedFrame): void {
+  #onFrame(frame: ParsedFrame): void {
     if (frame.kind !== FrameKind.welcome) {
       this.events.onFrame(frame)
       return

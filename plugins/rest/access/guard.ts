@@ -11,7 +11,7 @@ import {
   ServerError
 } from '../../../src/wire/index.js'
 import { type IncomingRequest, isBrowser, queryValue, requestContext } from '../incoming-request.js'
-import { redirect, relativeBase } from '../page-route.js'
+import { redirect, relativeUrlPrefix } from '../page-route.js'
 import { rejectCrossOriginMutation } from './cross-origin.js'
 import type { Sessions } from './sessions.js'
 
@@ -47,7 +47,7 @@ export function createGuard(options: GuardOptions): Guard {
 }
 
 /** Authorizes a request again once its body has arrived. Otherwise a caller could keep using a revoked permission by delaying the body. */
-export function recheckAfterBody(request: IncomingRequest): void {
+export function reauthorizeAfterBody(request: IncomingRequest): void {
   if (request.body === undefined || isOpen(request)) return
   request.rights.check(undefined)
   authorize(request)
@@ -181,7 +181,7 @@ function basicAuth({ headers }: IncomingRequest): { name: string; password: stri
 
 /** Redirects a browser's page request to the login form. Any other request gets a 401, which makes a browser prompt for credentials. */
 function challenge(request: IncomingRequest, wrongPassword: ServerError | undefined): HttpResponse {
-  if (isStartPage(request)) return redirect(`${relativeBase(request)}login`)
+  if (isStartPage(request)) return redirect(`${relativeUrlPrefix(request)}login`)
   const path = request.route?.path
   if (isBrowser(request) && path?.endsWith('.html'))
     return redirect(`${'../'.repeat(path.split('/').length - 2)}login`)

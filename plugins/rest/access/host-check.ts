@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
-import { bareHost } from '../../../src/kernel/index.js'
+import { stripIpv6Brackets } from '../../../src/kernel/index.js'
 import { BadRequest } from '../../../src/wire/index.js'
 
 /** Domains in which names cannot be publicly registered. Kubernetes uses `*.svc`. */
@@ -17,7 +17,7 @@ export function checkHostHeader(headers: IncomingHttpHeaders, allowedHosts: read
   if (!isBrowserWithoutTls(headers)) return
   // Ignore X-Forwarded-Host, because the attacker's page can set it.
   const name = normalizeHost(headers.host ?? '')
-  if (!name.includes('.') || isIP(bareHost(name)) !== 0) return
+  if (!name.includes('.') || isIP(stripIpv6Brackets(name)) !== 0) return
   const matches = (allowed: string) =>
     allowed.startsWith('*') ? name.endsWith(allowed.slice(1)) : name === allowed
   if ([...PRIVATE_DOMAINS, ...allowedHosts].map(normalizeHost).some(matches)) return

@@ -89,7 +89,7 @@ export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessio
 }
 
 /** Returns the route that describes the caller. It exists even if access control is off. */
-export function callerRoute(): HttpRoute {
+export function currentUserRoute(): HttpRoute {
   return defineRoute({
     ...COMMON,
     method: 'GET',

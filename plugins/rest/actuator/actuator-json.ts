@@ -6,11 +6,11 @@ const ACTUATOR_JSON = 'application/vnd.spring-boot.actuator.v3+json'
 export const ACTUATOR_GET = { method: 'GET', operation: 'OPEN', group: 'Health and metrics' } as const
 
 /** Describes a JSON response of the actuator. */
-export function actuatorContent<Schema extends JsonSchema>(description: string, schema: Schema) {
+export function describeActuatorResponse<Schema extends JsonSchema>(description: string, schema: Schema) {
   return { description, type: ACTUATOR_JSON, schema }
 }
 
 /** Returns the media type for a response: plain JSON if the client accepts it, otherwise the type of Spring Boot's actuator. */
-export function actuatorType({ headers }: Pick<HttpRequest, 'headers'>): string {
+export function actuatorMediaType({ headers }: Pick<HttpRequest, 'headers'>): string {
   return /(^|[,\s])application\/json\b/i.test(String(headers.accept)) ? 'application/json' : ACTUATOR_JSON
 }

@@ -1,7 +1,7 @@
 import { type Infer, Type } from '../../../src/api/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { requestPath } from '../incoming-request.js'
-import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 import { type EnvironmentRoutesOptions, environmentRoutes } from './environment-routes.js'
 import { type HealthRoutesOptions, healthRoutes } from './health-routes.js'
 import { type LoggersRoutesOptions, loggersRoutes } from './loggers-routes.js'
@@ -35,7 +35,9 @@ export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
     ...ACTUATOR_GET,
     path: options.basePath,
     summary: 'List the exposed endpoints',
-    responses: { 200: actuatorContent('The links by name', Type.Object({ _links: Type.Dictionary(Link) })) },
+    responses: {
+      200: describeActuatorResponse('The links by name', Type.Object({ _links: Type.Dictionary(Link) }))
+    },
     handle(request) {
       const base = `${request.protocol}://${request.host}${requestPath(request)}`
       const links: Record<string, Infer<typeof Link>> = { self: { href: base, templated: false } }
@@ -44,7 +46,7 @@ export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
         for (const [link, path] of Object.entries(templates))
           links[link] = { href: `${base}/${name}/${path}`, templated: true }
       }
-      return { type: actuatorType(request), json: { _links: links } }
+      return { type: actuatorMediaType(request), json: { _links: links } }
     }
   })
   return [...routes, linksRoute]
@@ -73,11 +75,11 @@ function infoRoute({ basePath, app }: ActuatorOptions): HttpRoute {
     path: `${basePath}/info`,
     summary: 'Get the product name and version',
     responses: {
-      200: actuatorContent(
+      200: describeActuatorResponse(
         '`version` is the supported Axon Server protocol version',
         Type.Object({ app: Type.Optional(App) })
       )
     },
-    handle: request => ({ type: actuatorType(request), json: { app } })
+    handle: request => ({ type: actuatorMediaType(request), json: { app } })
   })
 }

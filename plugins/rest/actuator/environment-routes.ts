@@ -1,7 +1,7 @@
 import { EnvironmentJson, PropertyJson, Type } from '../../../src/api/index.js'
 import { type ConfigurationReport, type EffectiveProperty, MASK } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
 export interface EnvironmentRoutesOptions {
   readonly basePath: string
@@ -21,13 +21,13 @@ export function environmentRoutes(options: EnvironmentRoutesOptions): HttpRoute[
       ...COMMON,
       path: `${basePath}/env`,
       summary: 'List the configuration of this node',
-      responses: { 200: actuatorContent('Secrets are masked', EnvironmentJson) },
+      responses: { 200: describeActuatorResponse('Secrets are masked', EnvironmentJson) },
       handle(request) {
         const propertySources = bySource(configuration).map(({ name, properties }) => ({
           name,
           properties: Object.fromEntries(properties.map(property => [property.name, describe(property)]))
         }))
-        return { type: actuatorType(request), json: { activeProfiles, propertySources } }
+        return { type: actuatorMediaType(request), json: { activeProfiles, propertySources } }
       }
     }),
     defineRoute({
@@ -38,7 +38,7 @@ export function environmentRoutes(options: EnvironmentRoutesOptions): HttpRoute[
         property: Type.String({ description: 'Property name', examples: ['server.port'] })
       }),
       responses: {
-        200: actuatorContent(
+        200: describeActuatorResponse(
           'Secrets are masked',
           Type.Object({
             property: Type.Object({ source: Type.String(), value: PropertyJson.properties.value }),
@@ -54,7 +54,7 @@ export function environmentRoutes(options: EnvironmentRoutesOptions): HttpRoute[
           const property = describe(match)
           const propertySources = [{ name, property }]
           const json = { property: { source: name, value: property.value }, activeProfiles, propertySources }
-          return { type: actuatorType(request), json }
+          return { type: actuatorMediaType(request), json }
         }
         throw new BadRequest('No such property', 404)
       }

@@ -9,7 +9,7 @@ import {
 } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRequest, type HttpRoute } from '../../../src/wire/index.js'
 import type { RestOptions } from '../rest-options.js'
-import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
 /** Health statuses, most severe first. */
 const SEVERITY: readonly HealthStatus[] = ['DOWN', 'OUT_OF_SERVICE', 'WARN', 'UP', 'UNKNOWN']
@@ -30,10 +30,10 @@ const PROBES = { liveness: 'livenessState', readiness: 'readinessState' }
 const Status = Type.String({ examples: ['UP'] })
 const ComponentHealth = Type.Object({ status: Status, details: Type.Optional(Type.Object({})) })
 const UNHEALTHY = {
-  ...actuatorContent('Unhealthy', Type.Object({ status: Status })),
+  ...describeActuatorResponse('Unhealthy', Type.Object({ status: Status })),
   example: { status: 'DOWN' }
 }
-const COMPONENT_RESPONSES = { 200: actuatorContent('Healthy', ComponentHealth), 503: UNHEALTHY }
+const COMPONENT_RESPONSES = { 200: describeActuatorResponse('Healthy', ComponentHealth), 503: UNHEALTHY }
 
 /** Returns the routes of `/actuator/health`: the node as a whole, each component, and the probes. */
 export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
@@ -44,7 +44,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
     const isDetailed =
       showsDetails === 'always' || (showsDetails === 'when-authorized' && request.rights.isIdentified)
     const json = { ...(isDetailed ? health : { status: health.status }), ...always }
-    return { status: healthCode(health.status), type: actuatorType(request), json }
+    return { status: healthCode(health.status), type: actuatorMediaType(request), json }
   }
   return [
     defineRoute({
@@ -52,7 +52,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
       path: `${basePath}/health`,
       summary: 'Get the health of this node',
       responses: {
-        200: actuatorContent(
+        200: describeActuatorResponse(
           'The overall status is that of the least healthy component',
           Type.Object({ status: Status, components: Type.Optional(Type.Dictionary(ComponentHealth)) })
         ),

@@ -1,7 +1,7 @@
 import { LoggerJson, LoggersJson, Type } from '../../../src/api/index.js'
 import { LEVELS, type LoggerControl, type LoggerLevel, parseLevel } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
 export interface LoggersRoutesOptions {
   readonly basePath: string
@@ -22,12 +22,12 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Http
       ...COMMON,
       path: `${basePath}/loggers`,
       summary: 'List the log levels',
-      responses: { 200: actuatorContent('The levels by logger', LoggersJson) },
+      responses: { 200: describeActuatorResponse('The levels by logger', LoggersJson) },
       handle(request) {
         const loggers = Object.fromEntries(
           [...logging.levels()].map(([name, level]) => [name, describe(level)])
         )
-        return { type: actuatorType(request), json: { levels: OFFERED, loggers, groups: {} } }
+        return { type: actuatorMediaType(request), json: { levels: OFFERED, loggers, groups: {} } }
       }
     }),
     defineRoute({
@@ -35,12 +35,14 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Http
       path: `${basePath}/loggers/:name`,
       summary: 'Get the level of a logger',
       params: LoggerParams,
-      responses: { 200: actuatorContent('`configuredLevel` is null if the level is inherited', LoggerJson) },
+      responses: {
+        200: describeActuatorResponse('`configuredLevel` is null if the level is inherited', LoggerJson)
+      },
       handle(request) {
         const requested = request.params.name.toLowerCase()
         const [, level] = [...logging.levels()].find(([name]) => name.toLowerCase() === requested) ?? []
         if (level === undefined) throw new BadRequest('No such logger', 404)
-        return { type: actuatorType(request), json: describe(level) }
+        return { type: actuatorMediaType(request), json: describe(level) }
       }
     }),
     defineRoute({

@@ -8,7 +8,7 @@ import {
   systemClock
 } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 import { inBatches } from './in-batches.js'
 import { metricJson, percentileJson } from './metric-json.js'
 import { hasPercentiles, PERCENTILE_SUFFIX, QUANTILES } from './percentiles.js'
@@ -30,10 +30,10 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
       ...ACTUATOR_GET,
       path: `${options.basePath}/metrics`,
       summary: 'List the metrics of this node',
-      responses: { 200: actuatorContent('The metric names', MetricNames) },
+      responses: { 200: describeActuatorResponse('The metric names', MetricNames) },
       async handle(request) {
         const names = [...new Set((await collected()).flatMap(namesOf))].sort()
-        return { type: actuatorType(request), json: { names } }
+        return { type: actuatorMediaType(request), json: { names } }
       }
     }),
     defineRoute({
@@ -48,11 +48,11 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
           Type.Array(Type.String(), { description: 'Only series with these tags, each as `key:value`' })
         )
       }),
-      responses: { 200: actuatorContent('The sum over the matching series', MetricJson) },
+      responses: { 200: describeActuatorResponse('The sum over the matching series', MetricJson) },
       async handle(request) {
         const json = meter(await collected(), request.params.name, parseTags(request.query.tag))
         if (json === undefined) throw new BadRequest('No metric has this name and these tags', 404)
-        return { type: actuatorType(request), body: Buffer.from(json) }
+        return { type: actuatorMediaType(request), body: Buffer.from(json) }
       }
     })
   ]

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { canonicalHost, reasonOf } from '../../../src/kernel/index.js'
 import { type IssuedCertificate, issueCertificate } from './issue.js'
 
-export interface CertificatesRequest {
+export interface DevCertificateOptions {
   readonly directory: string
   /** The host names and addresses of each node, with the primary name first. */
   readonly nodes: readonly (readonly string[])[]
@@ -31,7 +31,7 @@ const AUTHORITY_DAYS = 3650
 const LOOPBACK_HOSTS = ['localhost', '127.0.0.1', '::1']
 
 /** Writes development certificates. The first call also creates the CA, which later calls reuse. */
-export function makeCertificates(request: CertificatesRequest): CreatedCertificates {
+export function makeCertificates(request: DevCertificateOptions): CreatedCertificates {
   const { directory, nodes, clients, days } = request
   const nowMs = Date.now()
   mkdirSync(directory, { recursive: true })

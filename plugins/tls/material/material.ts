@@ -5,7 +5,7 @@ import type { KeyPairFiles, PortConfig } from '../port-config.js'
 import { type ConfiguredFile, readConfiguredFile, UnusableFileError } from './configured-file.js'
 import { checkKeyPair, expiryMs, formatDate, type KeyPair } from './key-pair.js'
 import { openKeyStore } from './key-store.js'
-import { issuerOf, matchesHost, namesOf, subjectOf } from './names.js'
+import { certificateHosts, issuerOf, matchesHost, subjectOf } from './names.js'
 import { pemCertificates, pemKey } from './pem.js'
 
 /** A port's certificate, key and trusted CAs, loaded from its files and validated. */
@@ -111,7 +111,7 @@ function warningsOf(
   const warnings: string[] = []
   if (!matchesHost(own, host))
     warnings.push(
-      `The certificate is for ${namesOf(own).join(', ') || 'no host'}, but this node advertises ${host}, so clients and peers will reject it. Issue a certificate that includes ${host}, or set axoniq.axonserver.${hostProperty} to a name in the certificate`
+      `The certificate is for ${certificateHosts(own).join(', ') || 'no host'}, but this node advertises ${host}, so clients and peers will reject it. Issue a certificate that includes ${host}, or set axoniq.axonserver.${hostProperty} to a name in the certificate`
     )
   for (const [index, issuer] of issuers.entries()) {
     if (expiryMs(issuer) < nowMs)

@@ -4,7 +4,7 @@ import { canonicalHost } from '../../../src/kernel/index.js'
 
 /** Returns the subject's display name: the common name, or else the first alternative name. */
 export function subjectOf(certificate: X509Certificate): string {
-  return commonNameOf(certificate) ?? namesOf(certificate)[0] ?? '(unnamed)'
+  return commonNameOf(certificate) ?? certificateHosts(certificate)[0] ?? '(unnamed)'
 }
 
 /** Returns the issuer's display name. */
@@ -23,7 +23,7 @@ export function uriOf(certificate: X509Certificate): string | undefined {
 }
 
 /** Returns the hosts that the certificate is valid for: its alternative names or, if it has none, its common name (RFC 6125 §6.4.4). */
-export function namesOf(certificate: X509Certificate): readonly string[] {
+export function certificateHosts(certificate: X509Certificate): readonly string[] {
   const names = alternativeNames(certificate)
     .filter(({ kind }) => kind === 'DNS' || kind === 'IP Address')
     .map(({ name }) => name)

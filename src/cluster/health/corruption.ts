@@ -1,4 +1,4 @@
-import { formatRanges, joinRanges, subtractRanges } from '../../eventstore/index.js'
+import { formatRanges, mergeRanges, subtractRanges } from '../../eventstore/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
@@ -24,7 +24,7 @@ export function countIntactReplicas({ members }: ContextObservation): IntactRepl
   const affected = replicas.filter(({ corrupt }) => corrupt !== undefined)
   if (affected.length === 0) return undefined
   // `byCount[n]` holds the events that are intact on exactly n of the replicas examined so far.
-  let byCount = [joinRanges(affected.flatMap(({ corrupt }) => corrupt!.ranges))]
+  let byCount = [mergeRanges(affected.flatMap(({ corrupt }) => corrupt!.ranges))]
   for (const replica of replicas.filter(canBeRead)) {
     const lacking: TokenRange[] = [...(replica.corrupt?.ranges ?? []), [0, replica.offloadedBefore ?? 0]]
     const held = byCount.map(ranges => subtractRanges(ranges, lacking))
@@ -37,7 +37,7 @@ export function countIntactReplicas({ members }: ContextObservation): IntactRepl
   return {
     nodes: affected.map(({ node }) => node),
     intact,
-    ranges: joinRanges(byCount[intact]!),
+    ranges: mergeRanges(byCount[intact]!),
     desired: replicas.length
   }
 }

@@ -1,5 +1,5 @@
 import type { ClusterObservation } from './observation.js'
-import type { FindingSubject } from './phrases.js'
+import type { FindingDraft } from './phrases.js'
 import { findProblems, isCorruption, type Problem } from './problems.js'
 import type { HealthReport } from './report.js'
 import { describeFinding } from './texts.js'
@@ -44,9 +44,9 @@ function buildReport(
     if (existing === undefined) byCause.set(cause, [problem])
     else existing.push(problem)
   }
-  const isWorse = problems.some(({ severity }) => severity === 'broken')
+  const hasBrokenFinding = problems.some(({ severity }) => severity === 'broken')
   const findings = [...byCause.values()].map(same => {
-    const subject = subjectOf(same, isWorse)
+    const subject = subjectOf(same, hasBrokenFinding)
     const { kind, severity, contexts, nodes } = subject
     const since = same.reduce((earliest, problem) => Math.min(earliest, sinceOf(problem)), Infinity)
     return { kind, severity, contexts, nodes, since, ...describeFinding(subject, facts) }
@@ -66,9 +66,9 @@ function buildReport(
   return { severity, findings: [...broken, ...degraded] }
 }
 
-function subjectOf(problems: readonly Problem[], isWorse: boolean): FindingSubject {
+function subjectOf(problems: readonly Problem[], hasBrokenFinding: boolean): FindingDraft {
   const { kind, severity, nodes } = problems[0]!
   const contextsOf = (some: readonly Problem[]) => some.flatMap(({ context }) => context ?? [])
   const atRisk = contextsOf(problems.filter(({ isAtRisk }) => isAtRisk))
-  return { kind, severity, nodes, contexts: contextsOf(problems), atRisk, isWorse }
+  return { kind, severity, nodes, contexts: contextsOf(problems), atRisk, hasBrokenFinding }
 }

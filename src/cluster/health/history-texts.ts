@@ -3,12 +3,12 @@ import { formatList } from '../../kernel/index.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, ForkObservation } from './observation.js'
 import {
-  type FindingSubject,
+  type FindingDraft,
   type FindingText,
   findContexts,
+  formatRegisterNodeCommand,
   nodeUrl,
-  outageTitle,
-  registerCommand
+  outageTitle
 } from './phrases.js'
 import { areWritesBlocked } from './problems.js'
 
@@ -17,7 +17,7 @@ const FORKED_HISTORY = 'see docs/how-to/resolve-a-forked-history.md'
 const HEADS_MAX = 3
 
 /** Describes a `historyForked` finding. One finding covers all contexts in which the same members have conflicting histories. */
-export function describeFork(subject: FindingSubject, facts: ClusterObservation): FindingText {
+export function describeFork(subject: FindingDraft, facts: ClusterObservation): FindingText {
   const contexts = findContexts(subject.contexts, facts)
   const { forks, outdated, own, other } = findForkSides(contexts[0]!)!
   if (outdated.length > 0) {
@@ -86,7 +86,7 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
     ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
     `start ${names} empty`
   ]
-  const commands = loser.nodes.map(node => registerCommand(node, survivor.name, facts))
+  const commands = loser.nodes.map(node => formatRegisterNodeCommand(node, survivor.name, facts))
   return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
 }
 
@@ -96,10 +96,7 @@ function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextObs
 }
 
 /** Describes a `replicaRolledBack` finding: a node has lost entries that it had acknowledged, but the group still has them. */
-export function describeRollback(
-  { nodes, contexts }: FindingSubject,
-  facts: ClusterObservation
-): FindingText {
+export function describeRollback({ nodes, contexts }: FindingDraft, facts: ClusterObservation): FindingText {
   const node = nodes[0]!
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
@@ -110,7 +107,7 @@ export function describeRollback(
 
 /** Describes a `stateDiffers` finding: a node's applied state differs from the leader's, although their logs are identical. */
 export function describeStateDivergence(
-  { nodes, contexts }: FindingSubject,
+  { nodes, contexts }: FindingDraft,
   facts: ClusterObservation
 ): FindingText {
   const [node] = nodes

@@ -26,9 +26,9 @@ export interface HttpEndpoint {
 /** A split brain: two clusters that both claim the same node. */
 export interface SplitBrainObservation {
   /** The nodes known to be in the other cluster. May be empty after a restart. */
-  readonly rivals: readonly string[]
+  readonly otherClusterNodes: readonly string[]
   /** The nodes that belong to one cluster while the other cluster lists them as members. */
-  readonly strays: readonly string[]
+  readonly disputedNodes: readonly string[]
   /** The id of this node's cluster. Set only while this node rejects appends because of the split brain. */
   readonly suspendedCluster: string | undefined
 }

@@ -8,11 +8,11 @@ import type { Finding } from './report.js'
 export type FindingText = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
 /** A finding before its title, meaning and remedy have been written. */
-export interface FindingSubject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
+export interface FindingDraft extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
   /** The contexts that are still available, but would not survive one more node failure. */
   readonly atRisk: readonly string[]
   /** Whether the report also has a `broken` finding. */
-  readonly isWorse: boolean
+  readonly hasBrokenFinding: boolean
 }
 
 /** Returns the base URL of a node's HTTP API, for use in suggested commands. */
@@ -33,7 +33,7 @@ export function outageTitle(contexts: readonly string[]): string {
 }
 
 /** Returns the command that makes the node `name` rejoin the cluster by contacting the member `through`. */
-export function registerCommand(name: string, through: string, facts: ClusterObservation): string {
+export function formatRegisterNodeCommand(name: string, through: string, facts: ClusterObservation): string {
   const newcomer = findNode(name, facts)
   const member = findNode(through, facts)
   const port = member?.grpcInternalPort ?? DEFAULT_INTERNAL_PORT

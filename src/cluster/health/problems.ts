@@ -29,7 +29,7 @@ export function findProblems({ node, notJoined, split, nodes, contexts }: Cluste
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
   return [
-    ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.strays } as const] : []),
+    ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.disputedNodes } as const] : []),
     ...nodes.flatMap(({ name, failing = [] }) =>
       failing.flatMap(({ context, work }) => {
         if (work === 'storage') return storageFailure(name, context, contexts)

@@ -6,13 +6,13 @@ import { describeFork, describeRollback, describeStateDivergence } from './histo
 import type { ClusterObservation, ContextObservation } from './observation.js'
 import {
   blockedOperations,
-  type FindingSubject,
+  type FindingDraft,
   type FindingText,
   findContexts,
   findNode,
+  formatRegisterNodeCommand,
   nodeUrl,
-  outageTitle,
-  registerCommand
+  outageTitle
 } from './phrases.js'
 import { hasLostQuorum, isCorruption } from './problems.js'
 
@@ -20,7 +20,7 @@ const LOST_NODES = 'see docs/how-to/handle-node-failures.md'
 const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
 
 /** Returns the title, meaning and remedy of a finding. */
-export function describeFinding(subject: FindingSubject, facts: ClusterObservation): FindingText {
+export function describeFinding(subject: FindingDraft, facts: ClusterObservation): FindingText {
   if (subject.kind === 'notJoined') {
     return {
       title: `${facts.node} has not joined its cluster yet`,
@@ -48,8 +48,8 @@ export function describeFinding(subject: FindingSubject, facts: ClusterObservati
 }
 
 function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
-  const { rivals, strays, suspendedCluster } = split!
-  const others = rivals.length > 0 ? formatList(rivals) : 'other nodes'
+  const { otherClusterNodes, disputedNodes, suspendedCluster } = split!
+  const others = otherClusterNodes.length > 0 ? formatList(otherClusterNodes) : 'other nodes'
   const effect =
     suspendedCluster === undefined
       ? 'Applications may be appending events to both, and the two histories can never be merged'
@@ -60,8 +60,8 @@ function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
       : `, and restart ${node} once with myelin.cluster.continue-alone=${suspendedCluster}`
   return {
     title: `Split brain: ${node} and ${others} are in different clusters`,
-    meaning: `One cluster lists ${formatList(strays)} as ${strays.length === 1 ? 'a member' : 'members'}, although ${strays.length === 1 ? 'it belongs' : 'they belong'} to the other. ${effect}`,
-    remedy: `Stop ${formatList(strays)}, move the data directories aside, and restart with empty ones to rejoin. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, run "myelin unregister-node -n ${strays[0]}" in the original cluster${resume}`
+    meaning: `One cluster lists ${formatList(disputedNodes)} as ${disputedNodes.length === 1 ? 'a member' : 'members'}, although ${disputedNodes.length === 1 ? 'it belongs' : 'they belong'} to the other. ${effect}`,
+    remedy: `Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty ones to rejoin. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, run "myelin unregister-node -n ${disputedNodes[0]}" in the original cluster${resume}`
   }
 }
 
@@ -73,7 +73,7 @@ const FAILING_WORK = {
 }
 
 /** Describes a `changeFailing` finding. Shows only the first reason for each kind of work, because the failures usually share a cause. */
-function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterObservation): FindingText {
+function describeFailingWork({ contexts, nodes }: FindingDraft, facts: ClusterObservation): FindingText {
   const { failing = [] } = findNode(nodes[0], facts)!
   const firsts = failing
     .flatMap(({ work, ...change }) =>
@@ -91,7 +91,7 @@ function describeFailingWork({ contexts, nodes }: FindingSubject, facts: Cluster
 
 /** Describes a `storageFailed` finding. Only the first reason is shown, because the contexts usually share a volume. */
 function describeStorageFailure(
-  { contexts, nodes: [node], severity }: FindingSubject,
+  { contexts, nodes: [node], severity }: FindingDraft,
   facts: ClusterObservation
 ): FindingText {
   const { failing = [] } = findNode(node, facts)!
@@ -108,7 +108,7 @@ function describeStorageFailure(
 }
 
 function describePendingStore(
-  { contexts, nodes, severity }: FindingSubject,
+  { contexts, nodes, severity }: FindingDraft,
   facts: ClusterObservation
 ): FindingText {
   const stores = findContexts(contexts, facts).flatMap(
@@ -126,7 +126,7 @@ function describePendingStore(
   }
 }
 
-function describeOutage(subject: FindingSubject, facts: ClusterObservation): FindingText {
+function describeOutage(subject: FindingDraft, facts: ClusterObservation): FindingText {
   const { kind, contexts } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   const title = outageTitle(contexts)
@@ -136,7 +136,7 @@ function describeOutage(subject: FindingSubject, facts: ClusterObservation): Fin
   return { title, meaning: `${why}${also}`, remedy }
 }
 
-function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterObservation) {
+function lostReplicas({ contexts, nodes }: FindingDraft, facts: ClusterObservation) {
   const members = findContexts(contexts, facts).flatMap(({ members }) => members)
   const replicas = members.filter(
     ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
@@ -190,7 +190,7 @@ function bestSurvivor(
   return findNode(best?.[0], facts)
 }
 
-function outageCause(subject: FindingSubject, facts: ClusterObservation) {
+function outageCause(subject: FindingDraft, facts: ClusterObservation) {
   const { kind, nodes, contexts } = subject
   const names = formatList(nodes)
   const isOne = nodes.length === 1
@@ -229,7 +229,7 @@ function outageCause(subject: FindingSubject, facts: ClusterObservation) {
 }
 
 /** Describes a quorum loss caused by running nodes that cannot open their replicas. Quotes each node's reason, which explains the fix. */
-function closedReplicas({ nodes, contexts }: FindingSubject, facts: ClusterObservation) {
+function closedReplicas({ nodes, contexts }: FindingDraft, facts: ClusterObservation) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)
     return reason === undefined ? `${node} is unreachable` : `${node} cannot open its replica: ${reason}`
@@ -251,12 +251,12 @@ function whyClosed(node: string, contexts: readonly string[], facts: ClusterObse
 }
 
 function describeDegradation(
-  { kind, contexts, nodes, atRisk, isWorse }: FindingSubject,
+  { kind, contexts, nodes, atRisk, hasBrokenFinding }: FindingDraft,
   facts: ClusterObservation
 ): FindingText {
   const node = nodes[0]!
   const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
-  const risk = isWorse
+  const risk = hasBrokenFinding
     ? `${node} is not fully available`
     : tiered.length > 0 && atRisk.length === 0
       ? `Appends are not affected, but ${node} is a SECONDARY of ${formatList(tiered)}: offloaded events that only it holds may be unreadable, and the primaries have stopped offloading. Keep its data`
@@ -281,7 +281,7 @@ function describeDegradation(
       return {
         title: `${node} is running without its data and is not in a cluster`,
         meaning: risk,
-        remedy: emptyNodeRemedy(node, isWorse ? 'again once a quorum is available' : 'again', facts)
+        remedy: emptyNodeRemedy(node, hasBrokenFinding ? 'again once a quorum is available' : 'again', facts)
       }
     case 'copyStopped':
       return {
@@ -312,7 +312,7 @@ function describeDegradation(
       return {
         title: `${node} is unreachable`,
         meaning: risk,
-        remedy: `Start ${node} again${isWorse ? '' : `. If it is permanently lost, remove it: myelin unregister-node -n ${node}`}`
+        remedy: `Start ${node} again${hasBrokenFinding ? '' : `. If it is permanently lost, remove it: myelin unregister-node -n ${node}`}`
       }
   }
 }
@@ -338,5 +338,5 @@ function describeRisk(atRisk: readonly string[]): string {
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterObservation): string {
-  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registerCommand(node, facts.node, facts)}`
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${formatRegisterNodeCommand(node, facts.node, facts)}`
 }

@@ -46,7 +46,7 @@ export class BootstrapGuard {
   }
 
   /** The name of a recently connected node from another cluster, if that cluster still lists this node as a member. */
-  get rival(): string | undefined {
+  get otherClusterNode(): string | undefined {
     const caller = this.#caller
     if (caller === undefined || this.options.admin.metadata.cluster === undefined) return undefined
     const isRecent = this.options.clock.monotonicMs() - caller.atMs < CALLER_VALID_MS
@@ -103,7 +103,13 @@ export class BootstrapGuard {
       this.#suspended = undefined
       eventStore.writesSuspended = undefined
     }
-    if (this.#isChecking || this.isSuspended || this.rival === undefined || !admin.isOpen || nodes.length > 1)
+    if (
+      this.#isChecking ||
+      this.isSuspended ||
+      this.otherClusterNode === undefined ||
+      !admin.isOpen ||
+      nodes.length > 1
+    )
       return
     this.#isChecking = true
     await this.#yield(cluster!).catch((error: unknown) =>
@@ -162,7 +168,7 @@ export class BootstrapGuard {
     const before = metadataFingerprint(metadata)
     if (!(await markers.has('provisional', before))) return false
     const { contexts } = metadata
-    const unused = await Promise.all(contexts.map(record => eventStore.unusedUpTo(record)))
+    const unused = await Promise.all(contexts.map(record => eventStore.checkpointIndexIfEmpty(record)))
     const isQuiet = (group: number, index: number | undefined) => {
       const status = consensus.status(group)
       return status !== undefined && status.last === index

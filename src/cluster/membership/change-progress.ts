@@ -7,7 +7,7 @@ export interface PendingChangeState extends Omit<LeaderView, 'sinceMs'> {
   /** Describes what the change is waiting for. */
   readonly waitsFor: string
   /** The members that cannot be removed yet, because they may hold the last copy of old events. */
-  readonly needed: readonly Member[]
+  readonly lastCopyHolders: readonly Member[]
   /** A counter that increases while other members fetch the old events from the `needed` members. */
   readonly oldEventsHeld: number
   /** Why the last proposal failed, if it did. */
@@ -23,7 +23,7 @@ export interface ChangeProgress {
 }
 
 /** Why a membership change is stuck, and what to do about it. */
-export type ChangeStall = Required<Pick<ContextFailure, 'reason' | 'remedy'>>
+export type MembershipStallReason = Required<Pick<ContextFailure, 'reason' | 'remedy'>>
 
 const TRANSFER_FAILURES_TO_REPORT = 3
 /** Proposals are retried several times a second and also fail during elections, so only sustained failure is reported. */
@@ -50,8 +50,8 @@ export function trackProgress(
 }
 
 /** Returns why the change is stuck and what to do, or undefined if it is not stuck. `idleMs` is the time since it last made progress. */
-export function detectStall(facts: PendingChangeState, idleMs: number): ChangeStall | undefined {
-  const { peers, needed, proposalFailure, waitsFor } = facts
+export function detectStall(facts: PendingChangeState, idleMs: number): MembershipStallReason | undefined {
+  const { peers, lastCopyHolders, proposalFailure, waitsFor } = facts
   for (const { node, state, transferFailures } of peers) {
     if (state === 'replicate' || (transferFailures?.count ?? 0) < TRANSFER_FAILURES_TO_REPORT) continue
     return {
@@ -65,12 +65,12 @@ export function detectStall(facts: PendingChangeState, idleMs: number): ChangeSt
       remedy: `Check that the context's members are running and can reach each other, ${OR_REVERT}`
     }
   }
-  if (idleMs < (needed.length > 0 ? NO_OLD_EVENTS_MS : NO_PROGRESS_MS)) return undefined
+  if (idleMs < (lastCopyHolders.length > 0 ? NO_OLD_EVENTS_MS : NO_PROGRESS_MS)) return undefined
   return {
     reason: `the membership change is making no progress while waiting for ${waitsFor}`,
     remedy:
-      needed.length > 0
-        ? `Check that ${needed.map(({ node }) => node).join(' and ')} and the remaining members are running and have free disk space, ${OR_REVERT}`
+      lastCopyHolders.length > 0
+        ? `Check that ${lastCopyHolders.map(({ node }) => node).join(' and ')} and the remaining members are running and have free disk space, ${OR_REVERT}`
         : `Resolve what the change is waiting for, ${OR_REVERT}`
   }
 }

@@ -32,7 +32,7 @@ const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.
  * New primaries and active backups are first added as PASSIVE_BACKUP, a role that the group never waits for. A new member may have a large
  * store to copy, or may never come online.
  */
-export function nextStep(desired: readonly Member[], view: LeaderView): MembershipStep {
+export function nextMembershipStep(desired: readonly Member[], view: LeaderView): MembershipStep {
   const { membership, peers } = view
   if (membership.conf.outgoing.length > 0) return { kind: 'wait', for: 'the previous membership change' }
   const isDead = ({ id }: Member) =>
@@ -59,14 +59,14 @@ export function nextStep(desired: readonly Member[], view: LeaderView): Membersh
   }
 }
 
-/** Like `nextStep`, but leaves the `needed` members unchanged. All other changes still proceed. */
-export function nextStepRetaining(
+/** Like `nextMembershipStep`, but leaves the `needed` members unchanged. All other changes still proceed. */
+export function nextMembershipStepRetaining(
   needed: readonly Member[],
   desired: readonly Member[],
   view: LeaderView
 ): MembershipStep {
   const { membership } = view
-  // Apply `mustLeadMeanwhile` here, because it needs the real desired members. `nextStep` receives a modified list, in which each needed
+  // Apply `mustLeadMeanwhile` here, because it needs the real desired members. `nextMembershipStep` receives a modified list, in which each needed
   // member replaces the desired member on the same node.
   const mustStay = (member: Member) =>
     needed.length > 0 &&
@@ -76,7 +76,7 @@ export function nextStepRetaining(
   const others = desired.filter(
     ({ id, node }) => !retained.some(member => member.id === id || member.node === node)
   )
-  const step = nextStep([...others, ...retained], view)
+  const step = nextMembershipStep([...others, ...retained], view)
   if (step.kind !== 'settled' || needed.length === 0) return step
   return {
     kind: 'wait',

@@ -6,16 +6,16 @@ import type { ContextRecord } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
 import {
   type ChangeProgress,
-  type ChangeStall,
   detectStall,
+  type MembershipStallReason,
   type PendingChangeState,
   trackProgress
 } from './change-progress.js'
-import { type MembershipStep, nextStepRetaining } from './next-step.js'
+import { type MembershipStep, nextMembershipStepRetaining } from './next-step.js'
 
 export interface MembershipReconcilerOptions extends ComponentOptions {
   /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
-  readonly needed: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
+  readonly lastCopyHolders: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
   /** Returns a counter that increases while other members fetch the old events from the `needed` members. */
   readonly oldEventsHeld: (context: ContextRecord) => number
   /** Reports to `_admin` that these `[context id, revision]` pairs have taken effect. */
@@ -32,7 +32,7 @@ interface PendingChange {
   waitsFor?: string | undefined
   proposalFailure?: string | undefined
   progress?: ChangeProgress | undefined
-  stall?: ChangeStall | undefined
+  stall?: MembershipStallReason | undefined
 }
 
 const PREVIOUS_CHANGE: MembershipStep = { kind: 'wait', for: 'the previous membership change' }
@@ -106,7 +106,7 @@ export class MembershipReconciler {
 
   /** Takes the next step. Returns true if the actual members match the desired ones. */
   #advance(context: ContextRecord, status: GroupStatus, change: PendingChange): boolean {
-    const { step, needed = [] } = this.#nextStep(context, status, change)
+    const { step, needed: lastCopyHolders = [] } = this.#nextStep(context, status, change)
     if (step !== PREVIOUS_CHANGE) {
       change.waitsFor = step.kind === 'wait' ? step.for : undefined
       if (step.kind !== 'change') change.proposalFailure = undefined
@@ -117,7 +117,7 @@ export class MembershipReconciler {
       step.kind === 'settled' ? '_admin to record the change' : 'membership changes in other contexts'
     this.#watch(change, {
       ...status,
-      needed,
+      lastCopyHolders,
       waitsFor: step.kind === 'wait' ? step.for : otherwise,
       oldEventsHeld: this.options.oldEventsHeld(context),
       proposalFailure: change.proposalFailure
@@ -136,8 +136,11 @@ export class MembershipReconciler {
     // id can never rejoin.
     if (status.membership.members.some(({ id }) => !metadata.hasAssignedId(id)))
       return { step: STALE_METADATA }
-    const needed = this.options.needed(context, status.membership.members)
-    return { step: nextStepRetaining(needed, metadata.membersOf(context), { sinceMs, ...status }), needed }
+    const lastCopyHolders = this.options.lastCopyHolders(context, status.membership.members)
+    return {
+      step: nextMembershipStepRetaining(lastCopyHolders, metadata.membersOf(context), { sinceMs, ...status }),
+      needed: lastCopyHolders
+    }
   }
 
   #watch(change: PendingChange, facts: PendingChangeState): void {

@@ -1,4 +1,4 @@
-import { bareHost, formatAddress, isSameHost, reasonOf } from '../../kernel/index.js'
+import { formatAddress, isSameHost, reasonOf, stripIpv6Brackets } from '../../kernel/index.js'
 import { isSameAddress } from '../metadata/node-changes.js'
 import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
 
@@ -59,7 +59,7 @@ export class RecoveryFile {
       if (addresses.has(node.member)) throw this.#error(`${node.name} is listed twice`)
       addresses.set(node.member, {
         name,
-        internalHost: bareHost(internalHostName ?? node.internalHost),
+        internalHost: stripIpv6Brackets(internalHostName ?? node.internalHost),
         internalPort: grpcInternalPort ?? node.internalPort
       })
     }

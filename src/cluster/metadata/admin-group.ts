@@ -37,7 +37,7 @@ export type MembershipState =
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
 /** The payload of a checkpoint of `_admin`. */
-export type AdminPayload = Partial<MetadataState> & {
+export type AdminCheckpointPayload = Partial<MetadataState> & {
   readonly here?: MembershipState
   /** Contexts whose removal was still pending. Written only by release 0.3.0. */
   readonly removed?: readonly ContextRecord[]
@@ -155,7 +155,7 @@ export class AdminGroup {
     opened: OpenedGroup | undefined,
     isJournalLost = false
   ): Promise<void> {
-    const { here, removed = [], ...state } = (restored?.payload ?? {}) as AdminPayload
+    const { here, removed = [], ...state } = (restored?.payload ?? {}) as AdminCheckpointPayload
     this.#membershipState = here
     if (restored !== undefined) this.#metadata = new ClusterMetadata(state)
     this.#reportDeleted({ cluster: this.#metadata.cluster, contexts: removed })
@@ -205,7 +205,7 @@ export class AdminGroup {
   async resumeWithNewId(position: GroupPosition, createLog: () => Promise<void>): Promise<void> {
     await this.#write(
       position,
-      this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as AdminPayload
+      this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as AdminCheckpointPayload
     )
     await createLog()
     await this.#start(position)
@@ -271,7 +271,7 @@ export class AdminGroup {
         group: ADMIN_GROUP,
         checkpointer: this.options.eventStore.checkpointer,
         refuse: () => (this.#isOpen ? undefined : 'this node is still starting'),
-        installed: (payload, position) => this.#replace(payload as AdminPayload, position)
+        installed: (payload, position) => this.#replace(payload as AdminCheckpointPayload, position)
       }),
       // A revoked token must stay revoked and a deleted context must stay deleted, even if the node restarts without a leader.
       needsDurableCommit: true,
@@ -299,7 +299,7 @@ export class AdminGroup {
   }
 
   /** Replaces the metadata with a snapshot received from a peer. */
-  #replace({ removed: _, ...payload }: AdminPayload, { index }: GroupPosition): void {
+  #replace({ removed: _, ...payload }: AdminCheckpointPayload, { index }: GroupPosition): void {
     const before = this.#metadata
     this.#metadata = new ClusterMetadata(payload)
     this.#membershipState = undefined
@@ -348,7 +348,7 @@ export class AdminGroup {
     }
   }
 
-  async #write(position: GroupPosition, payload: AdminPayload): Promise<void> {
+  async #write(position: GroupPosition, payload: AdminCheckpointPayload): Promise<void> {
     await this.options.eventStore.checkpointer.replace(ADMIN_GROUP, { position, payload })
     this.#checkpointedIndex = position.index
     this.#membershipState = payload.here
@@ -357,6 +357,6 @@ export class AdminGroup {
 
 /** Returns the id of the cluster that a node belonged to, or was joining, at a checkpoint of `_admin`. */
 export function clusterIdAt(checkpoint: GroupCheckpoint | undefined): string | undefined {
-  const { cluster, here } = (checkpoint?.payload ?? {}) as AdminPayload
+  const { cluster, here } = (checkpoint?.payload ?? {}) as AdminCheckpointPayload
   return cluster ?? (here?.kind === 'joining' ? here.cluster : undefined)
 }

@@ -1,10 +1,10 @@
 import type { AccessState, Grants } from '../../access/index.js'
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
-import type { AdminPayload } from './admin-group.js'
+import type { AdminCheckpointPayload } from './admin-group.js'
 import { deleteContext } from './context-changes.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
-import { adoptNode } from './node-changes.js'
+import { addMissingNodeRecord } from './node-changes.js'
 import { asSoleMember, memberIdAt } from './positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
@@ -31,7 +31,7 @@ export class BackedUpMetadata {
   readonly member: number | undefined
 
   constructor({ position, payload }: GroupCheckpoint) {
-    const { here: _here, removed: _removed, ...state } = payload as MetadataState & AdminPayload
+    const { here: _here, removed: _removed, ...state } = payload as MetadataState & AdminCheckpointPayload
     this.state = state
     this.member = memberIdAt(position)
   }
@@ -66,7 +66,7 @@ export class BackedUpMetadata {
         settled: 0
       }))
     }
-    return adoptNode(withoutNodes, { kind: 'adoptNode', cluster, node })
+    return addMissingNodeRecord(withoutNodes, { kind: 'adoptNode', cluster, node })
   }
 }
 

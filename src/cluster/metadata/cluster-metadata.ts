@@ -13,7 +13,7 @@ import {
 import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
-  adoptNode,
+  addMissingNodeRecord,
   initialise,
   moveNode,
   pruneRemovedNodes,
@@ -194,7 +194,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'applyTemplate':
       return state.initialised ? state : applyTemplate(state, change)
     case 'adoptNode':
-      return adoptNode(state, change)
+      return addMissingNodeRecord(state, change)
     case 'registerNode':
       return assignPlannedRoles(registerNode(state, change), change)
     case 'describeNode':

@@ -1,10 +1,10 @@
-import { withoutContext } from '../../access/index.js'
+import { removeContextGrants } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind } from './change.js'
 import { checkNotInternal, createGroup } from './group-changes.js'
 import { replaceItem, sortedByName } from './members.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
-import { withInitialStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
+import { withInitialStore, withoutPreservedContext, withPreservedReplicas } from './preserved-contexts.js'
 import type { ContextRecord, ContextSettings, MetadataState } from './records.js'
 
 /** Limits on auto-balanced processors. Any client can add one, and every node holds all of them in memory. */
@@ -23,7 +23,7 @@ export function createContext(state: MetadataState, change: ChangeOfKind<'create
   checkName(replicationGroup)
   if (state.contexts.some(context => context.name === name))
     throw new ServerError('AXONIQ-1304', `Context ${name} already exists`)
-  const added = addContext(withGroupFor(withoutPreserved(state, name, follows), change), change)
+  const added = addContext(withGroupFor(withoutPreservedContext(state, name, follows), change), change)
   return firstStore ? withInitialStore(added, name, { ...firstStore, atMs }) : added
 }
 
@@ -75,15 +75,15 @@ export function deleteContext(
   const groups = state.groups.filter(
     group => group.name !== removed.replicationGroup || isUsed || !group.isImplicit
   )
-  const access = state.access && { access: withoutContext(state.access, name) }
-  return { ...withTombstones(state, [removed], preserve), ...access, contexts, groups }
+  const access = state.access && { access: removeContextGrants(state.access, name) }
+  return { ...withPreservedReplicas(state, [removed], preserve), ...access, contexts, groups }
 }
 
 /** Replaces a context with a new, empty one of the same name. */
 export function purgeContext(state: MetadataState, { name }: ChangeOfKind<'purgeContext'>): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
-  return addContext({ ...withTombstones(state, [removed]), contexts }, removed)
+  return addContext({ ...withPreservedReplicas(state, [removed]), contexts }, removed)
 }
 
 function findContext(state: MetadataState, name: string): ContextRecord {

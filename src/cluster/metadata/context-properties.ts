@@ -4,18 +4,18 @@ import { ServerError } from '../../wire/index.js'
 type Properties = Readonly<Record<string, string>>
 
 /** The context property that sets how long events are retained before they are offloaded or deleted. */
-export const RETENTION_TIME = 'event.retention-time'
+export const RETENTION_TIME_PROPERTY = 'event.retention-time'
 /** The context property that allows retention to delete expired events permanently when the context has no SECONDARY. */
-export const DELETES_LAST_COPY = 'event.retention-deletes-last-copy'
+export const DELETES_LAST_COPY_PROPERTY = 'event.retention-deletes-last-copy'
 /** The context property that selects whether reads and append conditions `fail` on deleted events or `ignore` them. */
-export const DELETED_EVENTS = 'event.deleted-events'
+export const DELETED_EVENTS_PROPERTY = 'event.deleted-events'
 
 const DURATION = { parse: parseRetentionMs, expected: 'a duration such as 30d, 12h, 90m (minutes) or P30D' }
 const SIZE = { parse: parseDataSize, expected: 'a size such as 256MB' }
 const FORMATS = new Map<string, { parse(text: string): unknown; readonly expected: string }>([
-  [RETENTION_TIME, DURATION],
-  [DELETES_LAST_COPY, { parse: parseBoolean, expected: 'true or false' }],
-  [DELETED_EVENTS, { parse: text => /^(fail|ignore)$/.exec(text)?.[0], expected: 'fail or ignore' }],
+  [RETENTION_TIME_PROPERTY, DURATION],
+  [DELETES_LAST_COPY_PROPERTY, { parse: parseBoolean, expected: 'true or false' }],
+  [DELETED_EVENTS_PROPERTY, { parse: text => /^(fail|ignore)$/.exec(text)?.[0], expected: 'fail or ignore' }],
   ['snapshot.retention-time', DURATION],
   ['event.segment-size', SIZE],
   ['snapshot.segment-size', SIZE]
@@ -48,14 +48,16 @@ export function checkProperties(properties: Properties, stored: Properties = {})
   }
   const merged = { ...stored, ...properties }
   const configError =
-    RETENTION_TIME in properties || DELETES_LAST_COPY in properties ? deletionConfigError(merged) : undefined
+    RETENTION_TIME_PROPERTY in properties || DELETES_LAST_COPY_PROPERTY in properties
+      ? deletionConfigError(merged)
+      : undefined
   if (configError !== undefined) throw new ServerError('AXONIQ-2311', `Nothing was changed: ${configError}`)
 }
 
 /** Returns the keys of the properties that are stored but have no effect. */
 export function ignoredProperties(properties: Properties): string[] {
   return Object.keys(properties).filter(
-    key => ![RETENTION_TIME, DELETES_LAST_COPY, DELETED_EVENTS].includes(key)
+    key => ![RETENTION_TIME_PROPERTY, DELETES_LAST_COPY_PROPERTY, DELETED_EVENTS_PROPERTY].includes(key)
   )
 }
 
@@ -68,9 +70,9 @@ export function retentionPolicy(
   hasSecondary: boolean,
   defaultMs: number
 ): RetentionPolicy {
-  const time = properties[RETENTION_TIME] ?? ''
+  const time = properties[RETENTION_TIME_PROPERTY] ?? ''
   const retentionMs = parseRetentionMs(time) ?? Number.POSITIVE_INFINITY
-  const ignoresDeleted = properties[DELETED_EVENTS] === 'ignore'
+  const ignoresDeleted = properties[DELETED_EVENTS_PROPERTY] === 'ignore'
   if (hasSecondary)
     return { retentionMs: time === '' ? defaultMs : retentionMs, deletes: false, ignoresDeleted }
   const configError = deletionConfigError(properties)
@@ -86,16 +88,19 @@ export function retentionPolicy(
 
 /** Returns whether the properties set a retention time and enable deletion of the last copy. */
 export function requestsDeletion(properties: Properties): boolean {
-  return Boolean(properties[RETENTION_TIME]) && parseBoolean(properties[DELETES_LAST_COPY] ?? '') === true
+  return (
+    Boolean(properties[RETENTION_TIME_PROPERTY]) &&
+    parseBoolean(properties[DELETES_LAST_COPY_PROPERTY] ?? '') === true
+  )
 }
 
 /** Checks the deletion settings regardless of member roles, because the last SECONDARY can be removed at any time. */
 function deletionConfigError(properties: Properties): string | undefined {
   if (!requestsDeletion(properties)) return undefined
-  const time = properties[RETENTION_TIME]!
+  const time = properties[RETENTION_TIME_PROPERTY]!
   if (parseRetentionMs(time) !== undefined && parseList(time).every(item => /\d[a-z]/i.test(item)))
     return undefined
-  return `with ${DELETES_LAST_COPY}=true, ${RETENTION_TIME} must be a duration with a unit, not "${time}". Set it to a value such as 90d, 12h or P90D`
+  return `with ${DELETES_LAST_COPY_PROPERTY}=true, ${RETENTION_TIME_PROPERTY} must be a duration with a unit, not "${time}". Set it to a value such as 90d, 12h or P90D`
 }
 
 /**

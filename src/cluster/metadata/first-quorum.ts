@@ -17,7 +17,7 @@ export interface FirstElectionState {
  * An initial member that is being removed keeps voting if it already has a replica, but it never creates one. It may have voted before with
  * another replica under the same id, and Raft allows only one vote per term (§5.2).
  */
-export function findContextWithoutFirstQuorum(
+export function findContextUnableToElectFirstLeader(
   before: ClusterMetadata,
   after: ClusterMetadata,
   factsOf: (context: ContextRecord) => FirstElectionState

@@ -1,20 +1,20 @@
-import { withoutContext } from '../../access/index.js'
+import { removeContextGrants } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind } from './change.js'
 import {
-  checkNode,
+  checkInitialMembers,
   checkNotLastPrimary,
   checkRole,
-  checkRoles,
   createMembers,
   findGroup,
   replaceItem,
+  requireNode,
   sortedByName,
   withMember,
   withoutMember
 } from './members.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
-import { withTombstones } from './preserved-contexts.js'
+import { withPreservedReplicas } from './preserved-contexts.js'
 import type { GroupRecord, MetadataState } from './records.js'
 
 /** Creates a replication group and assigns ids to its members. Throws AXONIQ-1305 if the group already exists. */
@@ -26,7 +26,7 @@ export function createGroup(
   checkName(name)
   if (state.groups.some(group => group.name === name))
     throw new ServerError('AXONIQ-1305', `Replication group ${name} already exists`)
-  checkRoles(state, name, roles)
+  checkInitialMembers(state, name, roles)
   const { nextMember } = state
   const members = createMembers(roles, nextMember)
   const group: GroupRecord = { name, members, revision: 0, changedAtMs: atMs, isImplicit }
@@ -42,9 +42,9 @@ export function deleteGroup(
   const group = findGroup(state, name)
   const deleted = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
   const access =
-    state.access && deleted.reduce((before, { name }) => withoutContext(before, name), state.access)
+    state.access && deleted.reduce((before, { name }) => removeContextGrants(before, name), state.access)
   return {
-    ...withTombstones(state, deleted, preserve),
+    ...withPreservedReplicas(state, deleted, preserve),
     ...(access && { access }),
     contexts: state.contexts.filter(({ replicationGroup }) => replicationGroup !== name),
     groups: state.groups.filter(other => other !== group)
@@ -58,7 +58,7 @@ export function setMember(
 ): MetadataState {
   const group = findGroup(state, name)
   const role = checkRole(desired)
-  const { member } = checkNode(state, node)
+  const { member } = requireNode(state, node)
   if (role !== 'PRIMARY') checkNotLastPrimary(group, node)
   if (name === ADMIN_CONTEXT && role === 'MESSAGING_ONLY')
     throw new ServerError(
@@ -81,7 +81,7 @@ export function removeMember(
   { group: name, node, atMs, preserve }: ChangeOfKind<'removeMember'>
 ): MetadataState {
   const group = findGroup(state, name)
-  checkNode(state, node)
+  requireNode(state, node)
   const changed = withoutMember(group, node, atMs)
   if (changed === group)
     throw new ServerError('AXONIQ-2307', `${node} is not a member of replication group ${name}`)

@@ -26,13 +26,17 @@ export function checkRole(role: string): GroupRole {
 }
 
 /** Validates the initial members of a group: distinct, existing nodes with valid roles, including at least one primary. */
-export function checkRoles(state: MetadataState, group: string, roles: readonly NodeAndRole[]): void {
+export function checkInitialMembers(
+  state: MetadataState,
+  group: string,
+  roles: readonly NodeAndRole[]
+): void {
   if (roles.length === 0)
     throw new ServerError('AXONIQ-2309', `${group} has no members. Specify at least one node as PRIMARY`)
   const seen = new Set<string>()
   for (const { node, role } of roles) {
     checkRole(role)
-    checkNode(state, node)
+    requireNode(state, node)
     if (seen.has(node))
       throw new ServerError(
         'AXONIQ-2311',
@@ -48,7 +52,7 @@ export function checkRoles(state: MetadataState, group: string, roles: readonly 
 }
 
 /** Returns a node by name. Throws AXONIQ-1301 if it is not in the cluster or is being removed. */
-export function checkNode(state: MetadataState, name: string): NodeRecord {
+export function requireNode(state: MetadataState, name: string): NodeRecord {
   const record = state.nodes.find(node => node.name === name)
   if (record !== undefined && record.leaving === undefined) return record
   const names = state.nodes.filter(({ leaving }) => leaving === undefined).map(node => node.name)

@@ -1,11 +1,11 @@
-import { withoutContext } from '../../access/index.js'
+import { removeContextGrants } from '../../access/index.js'
 import { formatAddress, isSameHost } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind } from './change.js'
 import {
-  checkNode,
   checkNotLastPrimary,
   replaceItem,
+  requireNode,
   sortedByName,
   withMember,
   withNewRevision,
@@ -35,7 +35,10 @@ export function initialise(
 }
 
 /** Records the cluster id and the only node, unless the metadata already has node records. */
-export function adoptNode(state: MetadataState, { cluster, node }: ChangeOfKind<'adoptNode'>): MetadataState {
+export function addMissingNodeRecord(
+  state: MetadataState,
+  { cluster, node }: ChangeOfKind<'adoptNode'>
+): MetadataState {
   return state.nodes.length > 0 ? state : adopt(state, cluster, node)
 }
 
@@ -82,7 +85,7 @@ export function updateNodeRecord(
   { name, node }: ChangeOfKind<'describeNode'>
 ): MetadataState {
   checkDescription(node)
-  const existing = state.nodes.find(other => other.name === name) ?? checkNode(state, name)
+  const existing = state.nodes.find(other => other.name === name) ?? requireNode(state, name)
   if (isSame(existing, node)) return state
   if ((existing.name !== node.name || !isSameAddress(existing, node)) && state.nodes.length > 1)
     throw conflictError(existing, node)
@@ -127,7 +130,7 @@ export function unregisterNode(
   state: MetadataState,
   { name, atMs }: ChangeOfKind<'unregisterNode'>
 ): MetadataState {
-  const existing = checkNode(state, name)
+  const existing = requireNode(state, name)
   for (const group of state.groups) checkNotLastPrimary(group, name)
   const groups = state.groups.map(group => withoutMember(group, name, atMs))
   const revisionOf = (groupName: string) => groups.find(group => group.name === groupName)?.revision ?? 0
@@ -187,7 +190,7 @@ export function recoverFromQuorumLoss(
     .map(context => ({ ...(recovery ? toRecoveredContext(context) : context), settled: 0 }))
   const lost = state.contexts.filter(context => !stays(context))
   const access =
-    state.access && lost.reduce((before, context) => withoutContext(before, context.name), state.access)
+    state.access && lost.reduce((before, context) => removeContextGrants(before, context.name), state.access)
   const without = state.nodes.filter(node => node !== survivor).map(node => node.name)
   return {
     ...(recovery

@@ -64,7 +64,7 @@ export function memberIdAt(position: GroupPosition | undefined): number | undefi
  * Returns whether a context's checkpoint was written before this node lost its journal. A node gets a new `_admin` id with each new
  * journal, and member ids only increase. A member id below the `_admin` id therefore belongs to an earlier journal.
  */
-export function predatesJournal(position: GroupPosition, idInAdmin: number | undefined): boolean {
+export function predatesJournalLoss(position: GroupPosition, idInAdmin: number | undefined): boolean {
   const id = memberIdAt(position)
   return id !== undefined && idInAdmin !== undefined && id < idInAdmin
 }

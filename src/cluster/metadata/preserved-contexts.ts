@@ -7,7 +7,7 @@ import { type ContextRecord, type MetadataState, type PreservedContext, storesEv
  * Records which replicas to preserve when these contexts are deleted. The records are permanent, because an offline node may return at any
  * time. Replicas to be erased need no record: context ids are never reused, so a missing context implies that it was deleted.
  */
-export function withTombstones(
+export function withPreservedReplicas(
   state: MetadataState,
   contexts: readonly ContextRecord[],
   preserve = false
@@ -41,7 +41,7 @@ function withPreserved(state: MetadataState, contexts: readonly ContextRecord[])
  * Removes the record of the preserved context with this name, so that the name can be reused. `follows` is the context id that the proposer
  * saw in that record. Throws AXONIQ-2107 if the id is out of date.
  */
-export function withoutPreserved(state: MetadataState, name: string, follows?: number): MetadataState {
+export function withoutPreservedContext(state: MetadataState, name: string, follows?: number): MetadataState {
   const existing = state.preserved?.find(context => context.name === name)
   if (existing?.contextId !== follows)
     throw new ServerError(

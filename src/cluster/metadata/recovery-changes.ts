@@ -1,7 +1,7 @@
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind } from './change.js'
-import { DELETES_LAST_COPY } from './context-properties.js'
-import { checkNode, findGroup, replaceItem, sortedByName, withNewRevision } from './members.js'
+import { DELETES_LAST_COPY_PROPERTY } from './context-properties.js'
+import { findGroup, replaceItem, requireNode, sortedByName, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
 
 /** The history limit. It applies separately to cluster and context recoveries, so that the latter never evict a lost cluster's id. */
@@ -15,7 +15,7 @@ export function recoverContexts(
   state: MetadataState,
   { group: name, node, member, recovery }: ChangeOfKind<'continueContexts'>
 ): MetadataState {
-  checkNode(state, node)
+  requireNode(state, node)
   const group = findGroup(state, name)
   const names = new Set(recovery.contexts.map(context => context.name))
   const all = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
@@ -54,7 +54,7 @@ export function isSuperseded(continued: ContextRecovery | undefined, id: number 
  * otherwise remove the recovered events at once: the SECONDARY is gone, or the replica may be old.
  */
 export function toRecoveredContext({ continued: _, ...context }: ContextRecord): ContextRecord {
-  const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
+  const { [DELETES_LAST_COPY_PROPERTY]: _deletes, ...metaData } = context.metaData
   return { ...context, metaData }
 }
 

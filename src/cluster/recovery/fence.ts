@@ -3,7 +3,7 @@ import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import { type ContextRecovery, type NodeRecord, peerAddress } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
-import { type ClusterIdentityRequest, type ClusterIdentityResponse, ClusterRpc } from '../rpc/protocol.js'
+import { ClusterRpc, type RecoveryStatusRequest, type RecoveryStatusResponse } from '../rpc/protocol.js'
 
 const POLLS_PER_QUERY = 3
 
@@ -17,7 +17,7 @@ export class Fence {
   readonly #reported = new Map<number, ContextRecovery>()
   #polls = 0
   /** The members that reported being in a different cluster when they were last polled. */
-  rivals: readonly string[] = []
+  otherClusterNodes: readonly string[] = []
 
   constructor(private readonly options: ComponentOptions) {}
 
@@ -71,7 +71,7 @@ export class Fence {
         self?.node === name && self.cluster !== null && self.cluster !== cluster && survivor === undefined
       )
     }
-    this.rivals = others.filter(isRival).map(({ name }) => name)
+    this.otherClusterNodes = others.filter(isRival).map(({ name }) => name)
     for (const [group, continued] of responses.flatMap(response => response?.continued ?? []))
       if (continued.firstNewId >= (this.#reported.get(group)?.firstNewId ?? 0))
         this.#reported.set(group, continued)
@@ -91,7 +91,7 @@ export class Fence {
   /** Discards what peers have reported. Call this when the node leaves its cluster, because the next cluster reuses group numbers. */
   forget(): void {
     this.#reported.clear()
-    this.rivals = []
+    this.otherClusterNodes = []
   }
 
   #fencedError(cluster: string, survivor: string): ServerError {
@@ -104,9 +104,9 @@ export class Fence {
 
 /** Returns what this node knows about quorum-loss recoveries in the requesting node's cluster. */
 export function describeRecoveries(
-  { cluster }: ClusterIdentityRequest,
+  { cluster }: RecoveryStatusRequest,
   metadata: ClusterMetadata
-): ClusterIdentityResponse {
+): RecoveryStatusResponse {
   if (cluster !== metadata.cluster)
     return { survivor: metadata.recoveries.find(({ lostCluster }) => lostCluster === cluster)?.node }
   return {

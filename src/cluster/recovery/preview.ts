@@ -19,7 +19,7 @@ export interface ReplicaComparison {
   /** The contexts that would be recovered or lost. */
   readonly contexts: readonly string[]
   /** The subset of `contexts` that still has a quorum. */
-  readonly working: readonly string[]
+  readonly contextsWithQuorum: readonly string[]
   readonly replicas: readonly ReplicaSummary[]
   /** Returns the contexts whose replicas on `node` are closed because of an I/O error or corruption. These have no `ReplicaSummary`. */
   readonly stoppedOn: (node: string) => readonly string[]
@@ -32,7 +32,7 @@ export interface ReplicaComparison {
 
 /** Compares this node's replicas with those of the other nodes, and returns warnings for the operator. */
 export function recoveryWarnings(comparison: ReplicaComparison): string[] {
-  const { contexts, working, replicas, others, stoppedOn, corrupt } = comparison
+  const { contexts, contextsWithQuorum, replicas, others, stoppedOn, corrupt } = comparison
   const stopped = stoppedOn(comparison.node)
   const own = new Map(replicas.map(replica => [replica.context, replica]))
   const about = (names: readonly string[], text: (list: string) => string) =>
@@ -83,7 +83,7 @@ export function recoveryWarnings(comparison: ReplicaComparison): string[] {
         `The OLD events of ${names} were offloaded to a SECONDARY, and will be unreadable until it rejoins with its files. Consider choosing the SECONDARY as the survivor.`
     ),
     ...about(
-      working,
+      contextsWithQuorum,
       names =>
         `These contexts still have a quorum, but will also lose their replicas on all other nodes: ${names}.`
     ),

@@ -60,7 +60,7 @@ export class QuorumRecovery {
     )
     const warnings = recoveryWarnings({
       contexts: records.map(({ name }) => name),
-      working: this.#withQuorum(records).map(({ name }) => name),
+      contextsWithQuorum: this.#withQuorum(records).map(({ name }) => name),
       node,
       replicas,
       stoppedOn: name => records.filter(record => this.#isStoppedOn(name, record)).map(({ name }) => name),

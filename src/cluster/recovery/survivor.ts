@@ -5,7 +5,7 @@ import { StorageCorruptionError } from '../../storage/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { NodeServices } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { asSoleMember, includesSelf, memberIdAt, predatesJournal } from '../metadata/positions.js'
+import { asSoleMember, includesSelf, memberIdAt, predatesJournalLoss } from '../metadata/positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type MetadataState,
@@ -42,12 +42,12 @@ export async function forceSingleNodeCluster(
     )
     return false
   }
-  const isJournalLost = consensus.recoveredLog.isLost(ADMIN_GROUP, admin!.position)
+  const isJournalLost = consensus.recoveredLog.hasLostVotes(ADMIN_GROUP, admin!.position)
   // If the journal is lost, process `_admin` last, so that a restart after a crash still detects the loss.
   const ordered = isJournalLost ? [...groups].sort((a, b) => b - a) : groups
   for (const group of ordered) {
     const position = checkpointer.newest(group)?.position ?? START
-    const hasLog = !isJournalLost && !predatesJournal(position, memberIdAt(admin!.position))
+    const hasLog = !isJournalLost && !predatesJournalLoss(position, memberIdAt(admin!.position))
     const hasState = position.index > 0 || includesSelf(position)
     const surviving =
       !hasLog && hasState ? surviveWithoutLog(group, services) : consensus.forceSingleMember(group, position)
@@ -96,7 +96,7 @@ export async function assignNewClusterId(
 }
 
 /** Describes the open Raft logs of a running node. The result has the same format as that of `EventStore.openLog` at startup. */
-export function listLogs(
+export function describeOpenedGroups(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: NodeServices
 ): OpenedGroup[] {

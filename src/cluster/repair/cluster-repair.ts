@@ -3,7 +3,7 @@ import type { ScrubStatus } from '../../api/index.js'
 import {
   type EventStore,
   formatRanges,
-  joinRanges,
+  mergeRanges,
   type RecoverableEvents,
   type RepairDirectory,
   type RepairSources,
@@ -15,14 +15,14 @@ import { ServerError } from '../../wire/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { IntegrityReport } from '../rpc/protocol.js'
-import type { RemoteReads } from '../tiering/remote-reads.js'
+import type { RemoteSegmentReader } from '../tiering/remote-segment-reader.js'
 import type { ContextKey } from '../tiering/replica-view.js'
 import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
 export interface ClusterRepairOptions extends ComponentOptions {
   /** Returns the connected nodes that report a replica of a group. */
   readonly runningOn: (group: number) => readonly string[]
-  readonly findSummaries: RemoteReads['findSummaries']
+  readonly findSummaries: RemoteSegmentReader['findSummaries']
   /** Called when the result of `report` may have changed. */
   readonly changed: () => void
 }
@@ -93,7 +93,7 @@ export class ClusterRepair {
     )
     const corrupt = affected.map(({ group, isClosed, segments }) => ({
       group,
-      ranges: joinRanges(
+      ranges: mergeRanges(
         segments.flatMap(({ ranges }) => ranges),
         REPORTED_RANGES_MAX
       ),
@@ -139,7 +139,7 @@ export class ClusterRepair {
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
     // Members that have offloaded these events must update their stubs. A member that misses this call does so after its next failed read.
     await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
-    return joinRanges(lost)
+    return mergeRanges(lost)
   }
 
   /** Finds a context's files in a backup. Searches by directory name, because an earlier context may have had the same context name. */
@@ -187,7 +187,7 @@ export class ClusterRepair {
       },
       check: async ranges =>
         void (await Promise.all(
-          records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
+          records.map(member => member.check(mergeRanges(ranges, REPORTED_RANGES_MAX)))
         )),
       recoverableEvents: async () => {
         const own = { node: this.options.node, supply: () => this.integrity.findRecoverable(context) }
@@ -230,6 +230,6 @@ function reportedSupply(supplies: readonly RecoverableEvents[]): RecoverableEven
   if (supplies.length === 0) return undefined
   return {
     folders: [...new Set(supplies.flatMap(({ folders }) => folders))],
-    ranges: joinRanges(supplies.flatMap(({ ranges }) => ranges)).slice(0, REPORTED_RANGES_MAX)
+    ranges: mergeRanges(supplies.flatMap(({ ranges }) => ranges)).slice(0, REPORTED_RANGES_MAX)
   }
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord } from '../metadata/records.js'
-import { ClusterRpc, type HistoryResponse } from '../rpc/protocol.js'
+import { ClusterRpc, type TransactionLookupResponse } from '../rpc/protocol.js'
 
 export interface LeaderHistoryOptions extends ComponentOptions {
   readonly leaderOf: (group: number) => string | undefined
@@ -16,7 +16,7 @@ export function queryLeaderHistory(
   { name, group }: ContextRecord,
   token: number,
   { rpc, leaderOf }: LeaderHistoryOptions
-): Promise<HistoryResponse> {
+): Promise<TransactionLookupResponse> {
   const leader = leaderOf(group)
   if (leader === undefined) throw new Error(`${name} has no leader`)
   return rpc.call(leader, ClusterRpc.history, { name, group, token })
@@ -24,7 +24,7 @@ export function queryLeaderHistory(
 
 /** Compares `last`, the newest local transaction, with the leader's transaction at the same token (log matching, Raft §5.3). */
 export function compareWithLeader(
-  { nextToken, stamp }: HistoryResponse,
+  { nextToken, stamp }: TransactionLookupResponse,
   token: number,
   last: TransactionStamp | undefined
 ): HistoryRelation {

@@ -9,9 +9,9 @@ import { type ContextRecord, peerAddress } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
 import {
   desiredMember,
-  type KnownContext,
+  type LastKnownContextDefinition,
   observeReplica,
-  type ReplicaSources,
+  type ReplicaObservationSources,
   type TrackedReplica
 } from './observe-replica.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
@@ -20,7 +20,7 @@ import type { PreservedStoreVerifier } from './preserved/store-verifier.js'
 import { isMemberRemoved } from './removal-checker.js'
 import { UnclaimedDirectories } from './unclaimed-directories.js'
 
-export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaSources, 'isFenced'> {
+export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaObservationSources, 'isFenced'> {
   /** Returns this node's name in the metadata. Undefined if the node has no record, or has lost its journal and awaits a new id. */
   readonly ownName: () => string | undefined
   readonly orphans: OrphanedReplicas
@@ -114,7 +114,7 @@ export class LocalReplicas {
   }
 
   /** Records the names and directories of contexts that were just deleted from the metadata. Call this before the next `reconcile`. */
-  noteDeleted(contexts: readonly KnownContext[]): void {
+  noteDeleted(contexts: readonly LastKnownContextDefinition[]): void {
     for (const context of contexts) {
       const replica = this.#replicas.get(context.contextId)
       if (replica !== undefined) replica.context = context
@@ -227,14 +227,14 @@ export class LocalReplicas {
     return planReplica(...observeReplica(id, this.#replicas.get(id), this.#sources()))
   }
 
-  #sources(): ReplicaSources {
+  #sources(): ReplicaObservationSources {
     const { metadata, orphans, eventStore, isFenced } = this.options
     const ownName = this.options.ownName()
     const node = this.#isLeaving ? 'removed' : ownName === undefined ? 'unknown' : 'member'
     return { metadata: metadata(), node, ownName, orphans, eventStore, isFenced }
   }
 
-  #contextOf(id: number): KnownContext | undefined {
+  #contextOf(id: number): LastKnownContextDefinition | undefined {
     const metadata = this.options.metadata()
     const record = metadata.findById(id)
     return record ? { ...record, cluster: metadata.cluster } : this.#replicas.get(id)?.context
@@ -392,7 +392,7 @@ export class LocalReplicas {
     const { eventStore, consensus } = this.options
     const context = this.#contextOf(id)!
     await eventStore.closeContext(context, async () => {
-      await consensus.resign(id)
+      await consensus.transferAndStop(id)
       // The I/O error may have struck after a received snapshot was checkpointed but before the log was reset.
       const newest = eventStore.checkpointer.newest(id)
       if (newest !== undefined) consensus.checkpointed(id, newest.position)

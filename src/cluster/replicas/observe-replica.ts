@@ -12,14 +12,14 @@ import type { OrphanedReplicas } from './orphaned-replicas.js'
 import type { DesiredReplica, LocalReplicaState } from './plan.js'
 
 /** The last known definition of a context, from the metadata or from its directory label. */
-export interface KnownContext extends ContextDefinition {
+export interface LastKnownContextDefinition extends ContextDefinition {
   readonly continued?: ContextRecovery | undefined
 }
 
 /** The reconciler's record of one local replica. */
 export interface TrackedReplica {
   /** Undefined if only a checkpoint or log was found, and neither the metadata nor a label identifies the context. */
-  context: KnownContext | undefined
+  context: LastKnownContextDefinition | undefined
   phase: 'files' | 'closed' | 'open' | 'removing'
   member: number | undefined
   /** Describes the corruption in the replica's log, if any. */
@@ -30,7 +30,7 @@ export interface TrackedReplica {
   isConverted?: boolean
 }
 
-export interface ReplicaSources {
+export interface ReplicaObservationSources {
   readonly metadata: ClusterMetadata
   readonly node: DesiredReplica['node']
   /** This node's name in the metadata. */
@@ -38,13 +38,16 @@ export interface ReplicaSources {
   readonly orphans: OrphanedReplicas
   readonly eventStore: Pick<EventStore, 'hasFailed'>
   /** Returns whether the replica with this id is fenced, according to the metadata or a peer. */
-  readonly isFenced: (context: Pick<KnownContext, 'group' | 'continued'>, id: number | undefined) => boolean
+  readonly isFenced: (
+    context: Pick<LastKnownContextDefinition, 'group' | 'continued'>,
+    id: number | undefined
+  ) => boolean
 }
 
 /** Returns this node's entry in a context's desired membership, or undefined if the node should not hold a replica. */
 export function desiredMember(
   record: ContextRecord,
-  { metadata, ownName }: Pick<ReplicaSources, 'metadata' | 'ownName'>
+  { metadata, ownName }: Pick<ReplicaObservationSources, 'metadata' | 'ownName'>
 ): Member | undefined {
   return metadata.membersOf(record).find(({ node, role }) => node === ownName && storesEvents(role))
 }
@@ -53,7 +56,7 @@ export function desiredMember(
 export function observeReplica(
   contextId: number,
   replica: TrackedReplica | undefined,
-  sources: ReplicaSources
+  sources: ReplicaObservationSources
 ): [DesiredReplica, LocalReplicaState | undefined] {
   const { metadata, node, ownName, orphans, eventStore, isFenced } = sources
   const record = metadata.findById(contextId)

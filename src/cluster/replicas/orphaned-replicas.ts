@@ -1,6 +1,6 @@
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { QuarantineReason } from '../../eventstore/index.js'
-import { asSoleMember, includesSelf, predatesJournal, withMemberId } from '../metadata/positions.js'
+import { asSoleMember, includesSelf, predatesJournalLoss, withMemberId } from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
@@ -16,7 +16,7 @@ export class OrphanedReplicas {
     const { admin, eventStore } = this.options
     const position = this.#positionOf(group)
     if (position === undefined || eventStore.checkpointer.isBeingRemoved(group)) return false
-    return admin.isJournalLost || predatesJournal(position, admin.ownId)
+    return admin.isJournalLost || predatesJournalLoss(position, admin.ownId)
   }
 
   /** Logs an orphaned replica's last entry. Operators compare these lines to choose a survivor for quorum-loss recovery. */

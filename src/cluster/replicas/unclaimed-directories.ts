@@ -1,7 +1,7 @@
 import type { EventStore } from '../../eventstore/index.js'
 import { type Clock, DelayedTask, reasonOf } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { KnownContext } from './observe-replica.js'
+import type { LastKnownContextDefinition } from './observe-replica.js'
 
 export interface UnclaimedDirectoriesOptions {
   readonly eventStore: Pick<EventStore, 'directories'>
@@ -11,7 +11,7 @@ export interface UnclaimedDirectoriesOptions {
 }
 
 /** The context and the member id that a directory label records. */
-export type LabelledContext = KnownContext & { readonly member?: number | undefined }
+export type UnclaimedReplica = LastKnownContextDefinition & { readonly member?: number | undefined }
 
 const RETRY_MS = 5000
 
@@ -20,7 +20,7 @@ const RETRY_MS = 5000
  * erased or preserved.
  */
 export class UnclaimedDirectories {
-  #contexts: LabelledContext[] = []
+  #contexts: UnclaimedReplica[] = []
   #unreadable: ReadonlyMap<string, string> = new Map()
   readonly #awaited = new Set<string>()
   readonly #retry: DelayedTask
@@ -50,7 +50,7 @@ export class UnclaimedDirectories {
    * Returns the contexts of the unclaimed directories, if the metadata recognises them. Each context is returned only once across calls.
    * `tracked` lists the contexts for which this node already has state.
    */
-  claim(metadata: ClusterMetadata, tracked: () => readonly KnownContext[]): LabelledContext[] {
+  claim(metadata: ClusterMetadata, tracked: () => readonly LastKnownContextDefinition[]): UnclaimedReplica[] {
     const due = this.#contexts.filter(
       ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasEverHad(name, directory)
     )

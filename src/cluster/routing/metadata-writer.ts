@@ -4,7 +4,7 @@ import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from '../metadata/change.js'
 import { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
-import { findContextWithoutFirstQuorum } from '../metadata/first-quorum.js'
+import { findContextUnableToElectFirstLeader } from '../metadata/first-quorum.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
@@ -115,7 +115,7 @@ export class MetadataWriter {
     const { admin, reports } = this.options
     const after = new ClusterMetadata(admin.metadata.snapshot())
     for (const removal of [...this.#removals, change]) after.apply(removal)
-    const stranded = findContextWithoutFirstQuorum(admin.metadata, after, ({ group }) =>
+    const stranded = findContextUnableToElectFirstLeader(admin.metadata, after, ({ group }) =>
       reports.firstElectionFacts(group)
     )
     return (

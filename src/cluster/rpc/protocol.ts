@@ -20,8 +20,10 @@ export const ClusterRpc = {
   >('/myelin.Cluster/Standing'),
   store: defineRpc<PreservedStoreRequest, PreservedStoreResponse>('/myelin.Cluster/PreservedStore'),
   /** The timeout is long, because the remote node may have to scan a whole segment. */
-  history: defineRpc<HistoryRequest, HistoryResponse>('/myelin.Cluster/History', { timeoutMs: 60_000 }),
-  clusterIdentity: defineRpc<ClusterIdentityRequest, ClusterIdentityResponse>('/myelin.Cluster/Fate', {
+  history: defineRpc<TransactionLookupRequest, TransactionLookupResponse>('/myelin.Cluster/History', {
+    timeoutMs: 60_000
+  }),
+  clusterIdentity: defineRpc<RecoveryStatusRequest, RecoveryStatusResponse>('/myelin.Cluster/Fate', {
     inAnyCluster: true
   }),
   /** The timeout is long, because the call may queue behind another one and then read a 2 GiB segment from a slow disk. */
@@ -82,11 +84,11 @@ export interface RemovalStatusRequest {
 }
 
 /** Asks whether this cluster, or any of its contexts, has been through quorum-loss recovery. */
-export interface ClusterIdentityRequest {
+export interface RecoveryStatusRequest {
   readonly cluster: string
 }
 
-export interface ClusterIdentityResponse {
+export interface RecoveryStatusResponse {
   /** The node that recovered the whole cluster under a new id, if any. */
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, ContextRecovery])[]
@@ -173,13 +175,13 @@ export interface PreservedStoreInfo {
 }
 
 /** Asks a running replica for the transaction that contains a token. */
-export interface HistoryRequest {
+export interface TransactionLookupRequest {
   readonly name: string
   readonly group: number
   readonly token: number
 }
 
-export interface HistoryResponse {
+export interface TransactionLookupResponse {
   readonly nextToken: number
   /** Identifies the transaction. Absent if the node does not have that event. */
   readonly stamp?: TransactionStamp | undefined

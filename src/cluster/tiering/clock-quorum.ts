@@ -22,7 +22,7 @@ export interface ClockReading {
  * Returns the narrowest interval that contains the clocks of a majority of the nodes, or undefined if no majority agrees. If at least one
  * of those clocks is correct, the interval contains the true time. `readings` must have one entry for every node in the cluster.
  */
-export function agreedOffset(readings: readonly ClockReading[]): ClockOffset | undefined {
+export function majorityClockOffset(readings: readonly ClockReading[]): ClockOffset | undefined {
   const majority = Math.floor(readings.length / 2) + 1
   const sorted = readings.flatMap(({ offset }) => offset ?? []).sort((a, b) => a.minMs - b.minMs)
   const candidates = sorted.slice(0, Math.max(0, sorted.length - majority + 1)).map(({ minMs }, i) => ({

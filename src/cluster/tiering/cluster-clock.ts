@@ -3,11 +3,11 @@ import { defineRpc, rpcHandler } from '../../peers/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import {
-  agreedOffset,
   type ClockOffset,
   type ClockReading,
   describeClocks,
-  hasJumped
+  hasJumped,
+  majorityClockOffset
 } from './clock-quorum.js'
 
 /** The current time according to a majority of the nodes' clocks. */
@@ -95,7 +95,7 @@ export class ClusterClock {
     const beforeMs = clock.monotonicMs()
     const own = this.#offsetOf(clock.now(), beforeMs)
     const readings = [{ node: self, offset: own }, ...others]
-    const offset = agreedOffset(readings)
+    const offset = majorityClockOffset(readings)
     const nowMs = clock.monotonicMs()
     this.#validUntilMs = nowMs + (offset === undefined ? DISAGREEMENT_VALID_MS : AGREEMENT_VALID_MS)
     this.#disagreement =

@@ -1,7 +1,7 @@
 import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
-import { DELETED_EVENTS, type RetentionPolicy } from '../metadata/context-properties.js'
+import { DELETED_EVENTS_PROPERTY, type RetentionPolicy } from '../metadata/context-properties.js'
 import type { ClusterClock } from './cluster-clock.js'
 import { type DeletionStep, planDeletion, stabilityWindowMs } from './deletion-plan.js'
 import type { ReplicaView } from './replica-view.js'
@@ -122,7 +122,7 @@ export class DeletionRound {
     const { replica } = this.input
     const deletion = await this.#calls.prepareDeletion(before).catch((cause: unknown) => {
       throw new Error(
-        `the expired events cannot be read, so their tags cannot be recorded: ${reasonOf(cause)}. If they are permanently lost, delete them without reading: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS}=ignore`,
+        `the expired events cannot be read, so their tags cannot be recorded: ${reasonOf(cause)}. If they are permanently lost, delete them without reading: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS_PROPERTY}=ignore`,
         { cause }
       )
     })

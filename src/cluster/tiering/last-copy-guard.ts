@@ -25,7 +25,7 @@ export class LastCopyGuard {
   constructor(private readonly options: ComponentOptions) {}
 
   /** Returns the departing members that must stay for now. Never blocks: without a recent inventory, it returns all departing members. */
-  needed(record: ContextRecord, actual: readonly Member[]): Member[] {
+  lastCopyHolders(record: ContextRecord, actual: readonly Member[]): Member[] {
     const leaving = departingMembers(actual, this.options.metadata().membersOf(record))
     if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
     const replica = ReplicaView.of(this.options, record)

@@ -6,7 +6,7 @@ import type { ContextFailure, RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
 import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
 import { LastCopyGuard } from './last-copy-guard.js'
-import { RemoteReads } from './remote-reads.js'
+import { RemoteSegmentReader } from './remote-segment-reader.js'
 import { replicaMethods } from './replica-rpc.js'
 import { ReplicaView } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
@@ -45,7 +45,7 @@ const FAILURES_TO_REPORT = 3
 
 /** Runs tiered storage and deletion by age for all contexts on this node. Also lets their stores read from replicas on other nodes. */
 export class Retention {
-  readonly reads: RemoteReads
+  readonly reads: RemoteSegmentReader
   readonly guard: LastCopyGuard
   readonly methods: readonly GrpcMethod[]
   readonly #clusterClock: ClusterClock
@@ -56,7 +56,7 @@ export class Retention {
   #workers = 0
 
   constructor(private readonly options: RetentionOptions) {
-    this.reads = new RemoteReads(options)
+    this.reads = new RemoteSegmentReader(options)
     this.guard = new LastCopyGuard(options)
     this.#clusterClock = new ClusterClock(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]

@@ -104,7 +104,7 @@ export function isVoteRequest(type: MessageType): boolean {
 }
 
 /** Returns whether messages of this type acknowledge durable state, and must therefore wait for the write that stores it. */
-export function isAfterAppend(type: MessageType): boolean {
+export function requiresDurableState(type: MessageType): boolean {
   return (
     type === MessageType.appendResponse ||
     type === MessageType.voteResponse ||

@@ -4,7 +4,7 @@ import { Gate } from './gate.js'
 import { invariant } from './invariant.js'
 import { RaftLog } from './log.js'
 import { completeAutoLeave, switchToConfig } from './membership.js'
-import { isAfterAppend, isVoteRequest, Message, MessageType } from './message.js'
+import { isVoteRequest, Message, MessageType, requiresDurableState } from './message.js'
 import { checkOptions, type RaftOptions } from './options.js'
 import { ReadQueue } from './read-queue.js'
 import { restoreConfig, restoreState } from './restore.js'
@@ -136,7 +136,7 @@ export class Raft {
       // Forwarded requests keep term 0, so that a node in a different term does not drop them.
       if (type !== MessageType.propose && type !== MessageType.readIndex) message.term = this.term
     }
-    if (isAfterAppend(type) || (type === MessageType.vote && this.options.votesAfterAppend)) {
+    if (requiresDurableState(type) || (type === MessageType.vote && this.options.votesAfterAppend)) {
       this.afterAppend.push(message)
       return
     }

@@ -109,7 +109,7 @@ export class Consensus {
   }
 
   /** Sets the current node names of the given member ids. In every group, these names override those stored in the membership. */
-  locateMembers(nodes: ReadonlyMap<number, string>): void {
+  overrideNodeNames(nodes: ReadonlyMap<number, string>): void {
     const { locatedNodes } = this.#shared
     locatedNodes.clear()
     for (const [id, node] of nodes) locatedNodes.set(id, node)
@@ -174,7 +174,7 @@ export class Consensus {
     if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is shutting down'))
     const { failure, isSoleVoter } = target.replica
     if (failure !== undefined) return Promise.reject(stoppedGroupReadError(group, failure, isSoleVoter))
-    if (target.replica.isCurrent) return Promise.resolve()
+    if (target.replica.canSkipReadBarrier) return Promise.resolve()
     return target.reader.wait()
   }
 
@@ -193,7 +193,7 @@ export class Consensus {
   }
 
   /** Like `stop`, but transfers leadership first, so that the other members do not have to wait for an election timeout. */
-  async resign(group: number): Promise<void> {
+  async transferAndStop(group: number): Promise<void> {
     const target = this.#groups.get(group)
     if (target !== undefined) await transferAllLeaderships([target], this.#shared)
     await this.stop(group)
@@ -236,7 +236,7 @@ export class Consensus {
    * members of a multi-node group can be in this state. They treat the bootstrap entries as applied even before storing them.
    */
   isBootstrapPending(group: number): boolean {
-    return this.recoveredLog.isLost(group, this.applied(group))
+    return this.recoveredLog.hasLostVotes(group, this.applied(group))
   }
 
   /** Transfers leadership to `node`, or to the best candidate if it is omitted. Resolves with the new leader's node name. */

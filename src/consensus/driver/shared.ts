@@ -52,7 +52,7 @@ export function createSharedResources(options: ConsensusOptions) {
     batchWaiters,
     watchdog: new DiskWatchdog({ writer, timing, logger, onFatal }),
     cache: new LogCache(log, limits),
-    /** Node names by member id. See `Consensus.locateMembers`. */
+    /** Node names by member id. See `Consensus.overrideNodeNames`. */
     locatedNodes: new Map<number, string>(),
     liveness: new NodeLiveness(2 * settings.ticks.heartbeatTicks),
     budget: { bytes: 0 },

@@ -6,13 +6,13 @@ import type { ContextOptions } from './event-store-options.js'
 import type { AppendResult, BackgroundServices, FeatureState, StateServices, Transaction } from './feature.js'
 import type { FeatureInstances, FeatureSet } from './feature-set.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
-import { addTransaction, type IndexedSegments, openIndexedSegments } from './index/indexed-segments.js'
+import { type IndexedSegments, indexTransaction, openIndexedSegments } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
 import { searchToken } from './read/token-search.js'
 import { quarantineFiles } from './removal/quarantine.js'
-import { firstKeySpace } from './state/keys.js'
-import { SegmentFlush } from './state/segment-flush.js'
+import { initialKeySpace } from './state/keys.js'
+import { SegmentFlusher } from './state/segment-flusher.js'
 import { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint, SavedFeatures } from './state-schema.js'
 
@@ -31,7 +31,7 @@ export class ContextState implements StateServices {
   readonly #opened: FeatureState<unknown>[] = []
   readonly #byEntryKind: (FeatureState<unknown> | undefined)[] = []
   readonly #eventObservers: FeatureState<unknown>[] = []
-  readonly #flush: SegmentFlush
+  readonly #flush: SegmentFlusher
   #hasApplied = false
   #wasRejected = false
 
@@ -47,7 +47,7 @@ export class ContextState implements StateServices {
     this.index = events.index
     this.times = events.times
     this.overlay = new StateOverlay(options.store)
-    this.#flush = new SegmentFlush(events.segments, options)
+    this.#flush = new SegmentFlusher(events.segments, options)
   }
 
   /** Opens the state as of a checkpoint, or an empty state if there is none. */
@@ -56,7 +56,7 @@ export class ContextState implements StateServices {
     features: FeatureSet,
     checkpoint: ContextCheckpoint | undefined
   ): Promise<ContextState> {
-    const keySpace = checkpoint?.keySpace ?? firstKeySpace(options.contextId)
+    const keySpace = checkpoint?.keySpace ?? initialKeySpace(options.contextId)
     const manifest = await SegmentManifest.read(options, keySpace, checkpoint?.segments.segment ?? 0)
     const events = await openIndexedSegments(
       {
@@ -135,7 +135,7 @@ export class ContextState implements StateServices {
       events: frames
     }
     const at = this.segments.append(record)
-    addTransaction(this.index, scan, at)
+    indexTransaction(this.index, scan, at)
     for (const state of this.#eventObservers) state.eventsStored?.(record, at)
     return { firstToken, count }
   }

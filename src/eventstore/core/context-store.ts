@@ -10,10 +10,10 @@ import type { ApiServices } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
-import { awaitStreamStart } from './read/stream-start.js'
+import { awaitCatchUpBeforeStreaming } from './read/stream-start.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './read/time-slicer.js'
 import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
-import { throwIfRefused, toReadError, toWriteError } from './storage-error.js'
+import { throwIfServerError, toReadError, toWriteError } from './storage-error.js'
 
 /** A new group normally agrees on its feature version within a second or two. */
 const FEATURE_VERSION_WAIT_MS = 5000
@@ -191,7 +191,7 @@ export class ContextStore implements ApiServices {
   }
 
   async propose(entry: Buffer): Promise<unknown> {
-    throwIfRefused(this.#state.refusal)
+    throwIfServerError(this.#state.refusal)
     const refusal = this.refuseWrites()
     if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
     try {
@@ -215,7 +215,7 @@ export class ContextStore implements ApiServices {
 
   async #startWhenCurrent(tracker: EventTracker): Promise<void> {
     tracker.hold()
-    await awaitStreamStart(this, () => this.#trackers.has(tracker))
+    await awaitCatchUpBeforeStreaming(this, () => this.#trackers.has(tracker))
     if (!this.#state.isBeingReplaced) tracker.release()
   }
 

@@ -86,7 +86,7 @@ export interface ContextDefinition {
 }
 
 /** Identifies a context. The group distinguishes it from an earlier context with the same name. */
-export type ContextName = Pick<ContextDefinition, 'name' | 'group'>
+export type ContextRef = Pick<ContextDefinition, 'name' | 'group'>
 
 /** The configuration and dependencies of one context's state and features. A state transfer does not change them. */
 export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition {

@@ -3,8 +3,8 @@ import type { OpenedGroup } from '../../consensus/index.js'
 import { token } from '../../kernel/index.js'
 import {
   CheckpointChain,
+  checkDirectoryWritable,
   type OffloadedRead,
-  probeWrites,
   protectEventFiles,
   ReadCache,
   StorageCorruptionError,
@@ -19,8 +19,8 @@ import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type {
   ContextDefinition,
-  ContextName,
   ContextOptions,
+  ContextRef,
   CoreDeps,
   CoreOptions,
   EventStoreDeps
@@ -32,9 +32,9 @@ import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { TailNotifier } from './read/tail-notifier.js'
 import {
-  claimUnknownDirectory,
+  adoptOrphanedDirectory,
   missingDirectoryMessage,
-  requireNoEvents
+  requireEmptyCheckpoint
 } from './recovery/directory-checks.js'
 import { checkLogIdentity } from './recovery/log-identity.js'
 import { ContextRemoval } from './removal/context-removal.js'
@@ -44,7 +44,7 @@ import { ReplicaFiles } from './removal/replica-files.js'
 import { ResidueEraser } from './removal/residue-eraser.js'
 import { SpareSegments } from './removal/spare-segments.js'
 import { RunningContext } from './running-context.js'
-import { firstKeySpace, KeyKind } from './state/keys.js'
+import { initialKeySpace, KeyKind } from './state/keys.js'
 import { hasKeys, KeySpacePurger } from './state/purge.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { UnavailableContexts } from './unavailable-contexts.js'
@@ -170,7 +170,7 @@ export class EventStore {
     if (corruption !== undefined) return this.unavailable.markCorrupt(definition, corruption)
     try {
       const { checkpointer, directories } = this
-      await claimUnknownDirectory(definition, { ...this.options, ...this.deps, checkpointer, directories })
+      await adoptOrphanedDirectory(definition, { ...this.options, ...this.deps, checkpointer, directories })
       const isNew = !this.#hasState(definition.group)
       if (isNew) await this.files.labelIfEmpty(definition)
       const context = await this.#openContext(definition)
@@ -190,7 +190,7 @@ export class EventStore {
   }
 
   /** Returns whether the context was stopped by an I/O error and has not been reopened successfully since. */
-  hasFailed(context: ContextName): boolean {
+  hasFailed(context: ContextRef): boolean {
     return this.unavailable.is('failed', context)
   }
 
@@ -200,7 +200,7 @@ export class EventStore {
    */
   async createContext(definition: ContextDefinition): Promise<void> {
     const replica = await this.files.locate(definition)
-    await new ReturnedSegments(replica).setAside()
+    await new ReturnedSegments(replica).moveEventFiles()
     if (definition.membership?.members.length === 0)
       await quarantineFiles(replica, 'unclaimed', await this.quarantine.eventFiles(replica.directory))
     await this.openContext(definition)
@@ -220,13 +220,13 @@ export class EventStore {
   }
 
   /** Writes a checkpoint and returns its log index, provided that the context is empty at that index (no events and no keys). */
-  async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
+  async checkpointIndexIfEmpty(definition: ContextDefinition): Promise<number | undefined> {
     const { group, contextId } = definition
     await this.checkpointer.advanceTo(group, this.deps.sequencer.applied(group).index)
     return this.checkpointer.runExclusive(async () => {
       const isUsed =
         this.durableRange(group).nextToken > 0 ||
-        (await hasKeys(this.deps.store, this.features.keyKinds, firstKeySpace(contextId)))
+        (await hasKeys(this.deps.store, this.features.keyKinds, initialKeySpace(contextId)))
       return isUsed ? undefined : this.checkpointer.newest(group)?.position.index
     })
   }
@@ -277,7 +277,7 @@ export class EventStore {
   }
 
   /** Returns the store of a context, or undefined if the context is not open or has failed on this node. */
-  find(context: ContextName): ContextStore | undefined {
+  find(context: ContextRef): ContextStore | undefined {
     return this.hasFailed(context) ? undefined : this.#running(context)?.store
   }
 
@@ -353,10 +353,10 @@ export class EventStore {
 
   async #openContext(definition: ContextDefinition, deps = this.deps): Promise<RunningContext> {
     const { directory, isEmpty, hasOtherFiles } = await this.directories.inspect(definition.directory)
-    if (isEmpty) requireNoEvents(definition.name, directory, this.durableRange(definition.group))
+    if (isEmpty) requireEmptyCheckpoint(definition.name, directory, this.durableRange(definition.group))
     if (isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
       throw new StorageCorruptionError(missingDirectoryMessage(directory))
-    if (this.hasFailed(definition)) await probeWrites(deps.fs, directory)
+    if (this.hasFailed(definition)) await checkDirectoryWritable(deps.fs, directory)
     if (hasOtherFiles) await this.preserved.restoreLog(directory, definition)
     const context: ContextOptions = {
       ...this.options,
@@ -382,7 +382,7 @@ export class EventStore {
   }
 
   /** Matches the group as well as the name, because a new context may reuse the name of a context that is still being removed. */
-  #running({ name, group }: ContextName): RunningContext | undefined {
+  #running({ name, group }: ContextRef): RunningContext | undefined {
     const open = this.#open.get(name)
     return open?.group === group ? open : undefined
   }

@@ -19,7 +19,7 @@ import { OpenReplicaFiles } from './integrity/open-replica-files.js'
 import { PreservedState } from './preserved/preserved-state.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
-import { otherKeySpace } from './state/keys.js'
+import { alternateKeySpace } from './state/keys.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeStagingDirectories } from './transfer/segment-install.js'
@@ -85,7 +85,7 @@ export class RunningContext implements StateMachine {
       if (resumed !== undefined) await checkpointer.put(definition.group, resumed)
       if (hasOtherFiles) await new PreservedState(config).remove()
       if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(config).release()
-      context.#purge(otherKeySpace(state.keySpace))
+      context.#purge(alternateKeySpace(state.keySpace))
       const position = checkpoint?.position ?? (await persistMembership(options, state))
       await config.sequencer.start(definition.group, context, position)
     } catch (error) {

@@ -26,6 +26,6 @@ export function toReadError(error: unknown): unknown {
 }
 
 /** Throws `result` if it is a `ServerError`. Validation and `apply` return their errors instead of throwing them. */
-export function throwIfRefused(result: unknown): void {
+export function throwIfServerError(result: unknown): void {
   if (result instanceof ServerError) throw result
 }

@@ -1,6 +1,6 @@
 import { type Logger, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ContextName } from './event-store-options.js'
+import type { ContextRef } from './event-store-options.js'
 
 interface Outage {
   readonly group: number
@@ -28,7 +28,7 @@ export class UnavailableContexts {
     return new Map(outages.map(([name, { reason }]) => [name, reason]))
   }
 
-  is(kind: Outage['kind'], { name, group }: ContextName): boolean {
+  is(kind: Outage['kind'], { name, group }: ContextRef): boolean {
     const outage = this.#outages.get(name)
     return outage?.group === group && outage.kind === kind
   }
@@ -44,12 +44,12 @@ export class UnavailableContexts {
     )
   }
 
-  markCorrupt({ name, group }: ContextName, reason: string): void {
+  markCorrupt({ name, group }: ContextRef, reason: string): void {
     this.#outages.set(name, { group, kind: 'corrupt', reason })
     this.log.error({ context: name, reason }, 'context refuses all calls because its data is corrupt')
   }
 
-  markFailed(context: ContextName, error: unknown): void {
+  markFailed(context: ContextRef, error: unknown): void {
     const { name, group } = context
     if (!this.is('failed', context)) {
       this.failureCount++
@@ -62,7 +62,7 @@ export class UnavailableContexts {
     this.onFailure()
   }
 
-  clear({ name, group }: ContextName): void {
+  clear({ name, group }: ContextRef): void {
     if (this.#outages.get(name)?.group === group) this.#outages.delete(name)
   }
 }

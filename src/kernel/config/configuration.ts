@@ -2,7 +2,7 @@ import type { PropertyDeclaration } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
-import { findMalformedValues, findMangledPaths } from './malformed-values.js'
+import { findMalformedValues, findUnescapedWindowsPaths } from './malformed-values.js'
 import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
@@ -10,7 +10,7 @@ import { type ResolvedValues, resolveValues } from './resolved-values.js'
 import { validate } from './schema.js'
 import { reviewSecurity, type SecurityReview } from './security/review.js'
 import { SettingsView } from './settings-view.js'
-import { type ConfigurationInputs, gatherSources } from './sources/gather.js'
+import { type ConfigurationInputs, readConfigurationSources } from './sources/gather.js'
 import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 import { findUnknownKeys } from './unknown-keys.js'
 
@@ -40,11 +40,11 @@ export interface ConfigurationResult extends Configuration {
 
 /** Reads and validates the configuration. Throws a `ConfigurationError` if it is invalid. */
 export function loadConfiguration(options: LoadOptions): Configuration {
-  return requireValid(readConfiguration(options))
+  return requireValidConfiguration(readConfiguration(options))
 }
 
 /** Throws a `ConfigurationError` if the configuration has errors. If `myelin.config.strict` is enabled, warnings count as errors. */
-export function requireValid(reading: ConfigurationResult): Configuration {
+export function requireValidConfiguration(reading: ConfigurationResult): Configuration {
   const errors = [...reading.problems, ...reading.refusals]
   const strict = errors.length === 0 && reading.settings.boolean('myelin.config.strict')
   const problems = strict ? reading.warnings : errors
@@ -53,7 +53,7 @@ export function requireValid(reading: ConfigurationResult): Configuration {
 }
 
 /** Creates settings from the given values and the defaults, without reading any files or environment variables. */
-export function settingsFrom(
+export function createSettings(
   values: Readonly<Record<string, string | number | boolean>>,
   cwd = process.cwd()
 ): Settings {
@@ -74,7 +74,7 @@ export function settingsFrom(
 /** Like `loadConfiguration`, but returns invalid values as `problems` instead of throwing. */
 export function readConfiguration(options: LoadOptions): ConfigurationResult {
   const index = indexWith(options.declarations ?? [])
-  const sources = gatherSources(options, index)
+  const sources = readConfigurationSources(options, index)
   return interpret(sources, index, options.env, options.cwd)
 }
 
@@ -104,7 +104,7 @@ function interpret(
     ],
     warnings: [
       ...resolved.warnings,
-      ...findMangledPaths(resolved.set.values()),
+      ...findUnescapedWindowsPaths(resolved.set.values()),
       ...unknown.warnings,
       ...security.warnings,
       ...security.exposures

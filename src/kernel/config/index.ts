@@ -1,5 +1,5 @@
 export { checkConfiguration } from './check.js'
-export { type Configuration, type LoadOptions, loadConfiguration, settingsFrom } from './configuration.js'
+export { type Configuration, createSettings, type LoadOptions, loadConfiguration } from './configuration.js'
 export { ConfigurationError } from './configuration-error.js'
 
 export { environmentName } from './key.js'

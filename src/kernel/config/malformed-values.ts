@@ -1,4 +1,4 @@
-import { ADDRESS_FORMS, parseAddress } from '../address.js'
+import { ADDRESS_FORMATS, parseAddress } from '../address.js'
 import type { PropertyIndex } from './property-index.js'
 import { describeValue, type ResolvedProperty } from './resolved-values.js'
 
@@ -20,7 +20,7 @@ export function* findMalformedValues(
     if (embedded !== undefined) {
       yield `The value of ${match.name} (${where}) contains the property ${embedded}. Put each property on its own line.`
     } else if (match.name === FIRST_NODE && text !== '' && parseAddress(text) === undefined) {
-      yield `${describeValue(property)}; expected ${ADDRESS_FORMS}.`
+      yield `${describeValue(property)}; expected ${ADDRESS_FORMATS}.`
     }
   }
 }
@@ -45,7 +45,7 @@ const DRIVE_WITHOUT_SEPARATOR = /^[A-Za-z]:[^\\/]/
  * Yields warnings for Windows paths whose backslashes were parsed as escapes. A properties file reads `\n` as a line break and `\d` as
  * `d`, so `C:\new` and `C:\data` end up as the wrong directories.
  */
-export function* findMangledPaths(set: Iterable<ResolvedProperty>): Generator<string> {
+export function* findUnescapedWindowsPaths(set: Iterable<ResolvedProperty>): Generator<string> {
   for (const property of set) {
     const { type, noEffect } = property.match.property
     if (type !== 'path' || noEffect !== undefined) continue

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { bareHost, isSameHost } from '../address.js'
+import { isSameHost, stripIpv6Brackets } from '../address.js'
 import type { Settings } from '../settings.js'
 
 /** The name of a node and the hosts that it advertises. */
@@ -39,7 +39,8 @@ export function nodeIdentity(settings: Settings, osHostname: string): NodeIdenti
 function externalHost(settings: Settings, osHostname: string, warnings: string[]): Host {
   const domain = configured(settings, 'domain')
   const hostname = configured(settings, 'hostname')
-  if (hostname !== undefined) return split(bareHost(hostname), domain, '', `${PREFIX}.hostname`, warnings)
+  if (hostname !== undefined)
+    return split(stripIpv6Brackets(hostname), domain, '', `${PREFIX}.hostname`, warnings)
   if (domain !== undefined && osHostname.endsWith(`.${domain}`)) {
     return { hostname: osHostname.slice(0, -domain.length - 1), domain }
   }
@@ -56,7 +57,7 @@ function internalHost(settings: Settings, external: Host, warnings: string[]): H
   const isOfSystem =
     configured(settings, 'hostname') === undefined && configured(settings, 'domain') === undefined
   const otherDomain = isOfSystem ? '' : external.domain
-  return split(bareHost(hostname), domain, otherDomain, `${PREFIX}.internal-hostname`, warnings)
+  return split(stripIpv6Brackets(hostname), domain, otherDomain, `${PREFIX}.internal-hostname`, warnings)
 }
 
 /** Returns the internal domain. An empty value means unset, or "no domain" if `experimental.allow-empty-domain` is enabled. */

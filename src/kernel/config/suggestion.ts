@@ -4,7 +4,7 @@ import { normalizeKey } from './key.js'
 const LENGTH_MAX = 120
 
 /** Returns the name nearest to `key`, or undefined if none is within `editsMax` edits. By default, longer keys are allowed more edits. */
-export function nearestName(key: string, names: Iterable<string>, editsMax?: number): string | undefined {
+export function suggestName(key: string, names: Iterable<string>, editsMax?: number): string | undefined {
   if (key.length > LENGTH_MAX) return undefined
   const target = comparable(key)
   let best: string | undefined

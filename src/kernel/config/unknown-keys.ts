@@ -1,7 +1,7 @@
 import { mapPrefix } from './property.js'
 import type { PropertyIndex } from './property-index.js'
 import type { ConfigurationSource, RawEntry } from './sources/source.js'
-import { nearestName } from './suggestion.js'
+import { suggestName } from './suggestion.js'
 
 export interface UnknownKeys {
   readonly warnings: readonly string[]
@@ -23,7 +23,7 @@ export function findUnknownKeys(sources: readonly ConfigurationSource[], index: 
 }
 
 function describe({ key, where }: RawEntry, index: PropertyIndex | undefined): string {
-  const near = index && nearestName(key, names(index))
+  const near = index && suggestName(key, names(index))
   const suggestion = near === undefined ? '' : ` Did you mean ${near}?`
   return `${key} (${where}) is not a known property and has no effect.${suggestion}`
 }

@@ -4,7 +4,7 @@ import type { Product } from '../product.js'
 import { importPlugin } from './import-plugin.js'
 import { type LocatedPlugin, locatePlugin, type PluginSearchPaths } from './locate-plugin.js'
 import { checkManifest } from './manifest-check.js'
-import { checkPeers, checkVersion } from './peer-check.js'
+import { checkPeerDependencies, checkVersion } from './peer-check.js'
 
 /** A plugin that has been imported and whose manifest is valid. */
 export interface LoadedPlugin {
@@ -26,7 +26,7 @@ export async function loadPlugins(
   onLoaded: PluginLoadListener = () => {}
 ): Promise<LoadedPlugin[]> {
   const located = list.map(item => (typeof item === 'string' ? locatePlugin(item, searchPaths) : item))
-  for (const one of located) if (isLocated(one)) checkPeers(one, product)
+  for (const one of located) if (isLocated(one)) checkPeerDependencies(one, product)
   const loaded: LoadedPlugin[] = []
   for (const one of located) {
     const startMs = performance.now()

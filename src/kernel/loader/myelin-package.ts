@@ -20,7 +20,7 @@ let isExposed = false
  * Installs a resolve hook so that a plugin can import `myelin/plugin` from anywhere, such as a directory mounted into a container. The
  * hook is only a fallback: if Node finds an installed copy of the package, that copy is used.
  */
-export function exposeMyelinPackage({ directory }: Product): void {
+export function installMyelinResolveHook({ directory }: Product): void {
   if (isExposed) return
   isExposed = true
   const registerHooks = (module as unknown as { registerHooks?: RegisterHooks }).registerHooks

@@ -5,11 +5,11 @@ import satisfies from 'semver/functions/satisfies.js'
 import { KernelError } from '../kernel-error.js'
 import type { Product } from '../product.js'
 import type { LocatedPlugin } from './locate-plugin.js'
-import { exposeMyelinPackage, MYELIN_PACKAGE_NAME } from './myelin-package.js'
+import { installMyelinResolveHook, MYELIN_PACKAGE_NAME } from './myelin-package.js'
 import { readPackageFile } from './package-file.js'
 
 /** Checks a plugin's `peerDependencies` before any of its code runs. */
-export function checkPeers(located: LocatedPlugin, product: Product): void {
+export function checkPeerDependencies(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
   const { peers } = readPackageFile(located.directory, located.specifier)
   for (const [peer, range] of peers) {
@@ -22,7 +22,7 @@ export function checkPeers(located: LocatedPlugin, product: Product): void {
       })
     }
   }
-  if (!canResolveMyelin(located.file)) exposeMyelinPackage(product)
+  if (!canResolveMyelin(located.file)) installMyelinResolveHook(product)
 }
 
 /** Throws unless `version` is in `range`. A prerelease suffix is ignored: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type ProcessInputs, readBeforePlugins } from '../configure.js'
+import { type ProcessInputs, readInitialConfiguration } from '../configure.js'
 import { readProduct } from '../product.js'
 import { locatePlugin } from './locate-plugin.js'
 import { readPackageFile } from './package-file.js'
-import { checkPeers } from './peer-check.js'
+import { checkPeerDependencies } from './peer-check.js'
 import { readPluginList } from './plugin-list.js'
 import { pluginSearchPaths } from './select-plugins.js'
 
@@ -19,7 +19,7 @@ export interface CommandFile {
 
 /** Lists the CLI commands declared by the packages and directories in `myelin.plugins`, without running any plugin code. */
 export function findCommandFiles(inputs: ProcessInputs): CommandFile[] {
-  const { settings } = readBeforePlugins(inputs)
+  const { settings } = readInitialConfiguration(inputs)
   const searchPaths = pluginSearchPaths(settings, inputs.cwd)
   return readPluginList(settings.list('myelin.plugins')).entries.flatMap(plugin => {
     const located = locatePlugin(plugin, searchPaths)
@@ -29,7 +29,7 @@ export function findCommandFiles(inputs: ProcessInputs): CommandFile[] {
       name,
       plugin,
       async load() {
-        checkPeers(located, readProduct())
+        checkPeerDependencies(located, readProduct())
         return (await import(pathToFileURL(resolve(located.directory, file)).href)).default
       }
     }))

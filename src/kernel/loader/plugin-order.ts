@@ -1,7 +1,7 @@
 import { KernelError } from '../kernel-error.js'
 import type { Plugin } from '../plugin.js'
 import { serviceName, type Token } from '../token.js'
-import type { ServiceChoice } from './service-choice.js'
+import type { ProviderSelection } from './provider-selection.js'
 
 interface Dependency {
   readonly on: Plugin
@@ -14,7 +14,7 @@ interface Dependency {
  * `advice` is appended to a KERNEL_SERVICE_MISSING error.
  */
 export function orderPlugins(
-  choice: ServiceChoice,
+  choice: ProviderSelection,
   kernelServices: ReadonlySet<Token<unknown>>,
   advice?: string
 ): Plugin[] {
@@ -47,7 +47,7 @@ export function orderPlugins(
   return [...ordered]
 }
 
-function dependenciesOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Dependency[] {
+function dependenciesOf(plugin: Plugin, { plugins, providers }: ProviderSelection): Dependency[] {
   const needs: Dependency[] = []
   const need = (on: Plugin | undefined, token: Token<unknown>, relation: string) => {
     if (on !== undefined && on !== plugin)

@@ -14,7 +14,7 @@ import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
 import { collectDeclarations } from './property-claims.js'
-import { chooseServices } from './service-choice.js'
+import { selectServiceProviders } from './provider-selection.js'
 
 /** The plugins that will run. They have passed every check that is possible before `register`. */
 export interface PluginSelection {
@@ -47,7 +47,7 @@ export async function selectPlugins(settings: Settings, options: SelectionOption
     ? { entries: options.plugins }
     : readPluginList(settings.list('myelin.plugins'))
   const loaded = await loadPlugins(entries, searchPaths, options.product, options.onLoaded)
-  const choice = chooseServices(
+  const choice = selectServiceProviders(
     loaded.map(({ plugin }) => plugin),
     settings.map('myelin.services')
   )

@@ -22,12 +22,12 @@ interface Entry {
   readonly level: Level
 }
 
-export const ROOT_NAME = 'ROOT'
-const ROOT_KEY = keyOf(ROOT_NAME)
+export const ROOT_LOGGER_NAME = 'ROOT'
+const ROOT_KEY = keyOf(ROOT_LOGGER_NAME)
 
 /** Axon Server's default levels: WARN at the root, plus overrides for some loggers. Only overrides that apply to Myelin are listed. */
 const DEFAULTS: readonly Entry[] = [
-  { name: ROOT_NAME, level: 'WARN' },
+  { name: ROOT_LOGGER_NAME, level: 'WARN' },
   { name: 'io.axoniq.axonserver', level: 'INFO' },
   { name: 'AUDIT', level: 'INFO' }
 ]
@@ -50,7 +50,7 @@ export class LevelTable {
     const key = keyOf(name)
     if (level === undefined) this.#configured.delete(key)
     else if (this.#configured.size >= NAMES_MAX && !this.#configured.has(key)) return false
-    else this.#configured.set(key, { name: key === ROOT_KEY ? ROOT_NAME : name, level })
+    else this.#configured.set(key, { name: key === ROOT_KEY ? ROOT_LOGGER_NAME : name, level })
     this.version++
     return true
   }
@@ -68,7 +68,7 @@ export class LevelTable {
     const names = new Map([...DEFAULTS, ...this.#configured.values()].map(({ name }) => [keyOf(name), name]))
     for (const [key, name] of this.#names) if (!names.has(key)) names.set(key, name)
     const sorted = [...names.values()].sort((a, b) =>
-      a === ROOT_NAME ? -1 : b === ROOT_NAME ? 1 : a < b ? -1 : 1
+      a === ROOT_LOGGER_NAME ? -1 : b === ROOT_LOGGER_NAME ? 1 : a < b ? -1 : 1
     )
     return new Map(
       sorted.map(name => [name, { configured: this.#at(keyOf(name)), effective: this.#effective(name) }])

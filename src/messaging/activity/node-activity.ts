@@ -1,4 +1,4 @@
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import type { TimerTable } from '../flow/timer-table.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRouter } from '../query/query-router.js'
@@ -50,7 +50,7 @@ export interface ActivityRows {
 
 export type ActivityList = keyof ActivityRows
 
-export type ActivitySources = Pick<Components, 'clients' | 'commands' | 'queries'>
+export type ActivitySources = Pick<MessagingComponents, 'clients' | 'commands' | 'queries'>
 
 /** The functions that produce this node's rows for each list. */
 export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources) => ActivityRows[List][] } = {

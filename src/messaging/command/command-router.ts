@@ -1,11 +1,11 @@
 import { MessageRouter } from '../handlers/message-router.js'
 import { type RouterDeps, type RouterOptions, RouterState } from '../handlers/router-state.js'
-import { CommandContext } from './command-context.js'
+import { CommandContextRouter } from './command-context-router.js'
 import type { CommandHandlerStream } from './command-handler-stream.js'
 import type { CommandHandler, CommandReply, PendingCommand } from './pending-command.js'
 
-/** Forwards each command to one handler and returns the response to the caller, changing neither. `CommandContext` does the routing. */
-export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerStream, CommandContext> {
+/** Forwards each command to one handler and returns the response to the caller, changing neither. `CommandContextRouter` does the routing. */
+export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerStream, CommandContextRouter> {
   constructor(options: RouterOptions, deps: RouterDeps) {
     super(new RouterState('command', options, deps))
   }
@@ -18,12 +18,12 @@ export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerS
     return this.context(context).dispatch(command, reply)
   }
 
-  /** Abandons a command whose caller has gone away; see `CommandContext.abandon`. */
+  /** Abandons a command whose caller has gone away; see `CommandContextRouter.abandon`. */
   abandon(pending: PendingCommand): void {
     this.byName.get(pending.context)?.abandon(pending)
   }
 
-  protected createContext(name: string): CommandContext {
-    return new CommandContext(name, this.shared)
+  protected createContext(name: string): CommandContextRouter {
+    return new CommandContextRouter(name, this.shared)
   }
 }

@@ -1,7 +1,7 @@
 import { type ScannedCommand, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { HashRing } from '../routing/consistent-hash.js'
-import { preferredByTags } from '../routing/tag-preference.js'
+import { selectBestTagMatches } from '../routing/tag-preference.js'
 import type { CommandHandler } from './pending-command.js'
 
 interface Route {
@@ -68,6 +68,6 @@ export class CommandRoutes {
 
   #preferred(handlers: readonly CommandHandler[], command: Buffer): readonly CommandHandler[] {
     if (!this.clients.hasTags(this.context)) return handlers
-    return preferredByTags(handlers, scanRequestMetaData(command), handler => handler.tags)
+    return selectBestTagMatches(handlers, scanRequestMetaData(command), handler => handler.tags)
   }
 }

@@ -1,6 +1,6 @@
 import type { ScannedCommand } from '../../wire/index.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
-import type { Failure } from '../handlers/error-response.js'
+import type { MessageFailure } from '../handlers/error-response.js'
 import type { Handler } from '../handlers/handler.js'
 
 const EMPTY = Buffer.alloc(0)
@@ -18,7 +18,7 @@ export type CommandReply = (response: Buffer) => void
 /** Another node that has forwarded a command to a handler on this node. The forwarding node sends the response to the client. */
 export interface RemoteCommandCaller {
   responded(response: Buffer): void
-  failed(pending: PendingCommand, failure: Failure): void
+  failed(pending: PendingCommand, failure: MessageFailure): void
   /** Called if the handler went away before it received the command. */
   returned(pending: PendingCommand): void
 }

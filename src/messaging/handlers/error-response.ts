@@ -3,21 +3,21 @@ import { type ErrorCode, encodeMessage } from '../../wire/index.js'
 import type { Handler } from './handler.js'
 
 /** An error that the server returns to a caller instead of a handler's response. */
-export interface Failure {
+export interface MessageFailure {
   readonly code: ErrorCode
   readonly message: string
 }
 
 /** Encodes a failure as a `CommandResponse` or a `QueryResponse`. The two messages have the same wire format. */
-export function encodeErrorResponse(messageId: string, requestId: string, failure: Failure): Buffer {
-  return encodeMessage(QueryResponse, errorResponse(messageId, requestId, failure))
+export function encodeErrorResponse(messageId: string, requestId: string, failure: MessageFailure): Buffer {
+  return encodeMessage(QueryResponse, buildErrorResponse(messageId, requestId, failure))
 }
 
 /** Builds the response that reports a failure, for embedding in another message. */
-export function errorResponse(
+export function buildErrorResponse(
   messageId: string,
   requestId: string,
-  { code, message }: Failure
+  { code, message }: MessageFailure
 ): QueryResponse {
   return {
     messageIdentifier: messageId,
@@ -31,12 +31,12 @@ export function errorResponse(
 }
 
 /** Returns the failure for an exceeded limit (AXONIQ-1900). */
-export function limitExceeded(message: string): Failure {
+export function limitExceeded(message: string): MessageFailure {
   return { code: 'AXONIQ-1900', message }
 }
 
 /** Returns the failure for a message that was rejected because the handler's queue is full. `name` is the message name. */
-export function queueFull(name: string, { clientId, queue }: Handler): Failure {
+export function queueFull(name: string, { clientId, queue }: Handler): MessageFailure {
   return limitExceeded(
     `The queue for handler ${clientId} is full (${queue.waiting} messages). Retry ${name} later.`
   )

@@ -5,13 +5,13 @@ import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { Handler, HandlerDirectory, HandlerRegistration } from './handler.js'
 import type { HandlerStream } from './handler-stream.js'
 import type { MessageStats } from './message-stats.js'
-import type { RouterContext } from './router-context.js'
+import type { PerContextRouter } from './per-context-router.js'
 
 /** The base of the command router and the query router: manages the lifecycle of their contexts and handler streams. */
 export abstract class MessageRouter<
   H extends Handler = Handler,
   S extends H & HandlerStream = H & HandlerStream,
-  C extends RouterContext<H, S> = RouterContext<H, S>
+  C extends PerContextRouter<H, S> = PerContextRouter<H, S>
 > implements HandlerDirectory
 {
   protected readonly byName = new Map<string, C>()

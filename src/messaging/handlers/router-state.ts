@@ -2,7 +2,7 @@ import type { Clock, Logger } from '../../kernel/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { ByteBudget } from '../flow/byte-budget.js'
-import { type Failure, limitExceeded } from './error-response.js'
+import { limitExceeded, type MessageFailure } from './error-response.js'
 import type { HandlerListener, MessageKind } from './handler.js'
 import { MessageStats } from './message-stats.js'
 
@@ -65,7 +65,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     bytes: number,
     context: string,
     inProgressInContext: number
-  ): Failure | undefined {
+  ): MessageFailure | undefined {
     const { inProgressMax, inProgressPerContextMax } = this.options
     if (this.inProgress >= inProgressMax) return this.#tooMany(name, 'on this server', inProgressMax)
     if (inProgressInContext >= inProgressPerContextMax)
@@ -84,7 +84,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     this.inProgress--
   }
 
-  #tooMany(name: string, scope: string, limit: number): Failure {
+  #tooMany(name: string, scope: string, limit: number): MessageFailure {
     const messages = this.kind === 'command' ? 'commands' : 'queries'
     return limitExceeded(
       `Too many ${messages} are in progress ${scope} (the limit is ${limit}). Retry ${name} later.`

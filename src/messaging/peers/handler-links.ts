@@ -30,7 +30,7 @@ export class HandlerLinks {
   readonly #discoveryTimeouts = new Map<string, Timer>()
   /**
    * The (context, node) pairs for which handler discovery has started. Discovery runs only once per pair. If a handler disconnects later,
-   * `AwaitedHandlers` waits for it instead.
+   * `HandlerWaitQueue` waits for it instead.
    */
   readonly #discoveryStarted = new Set<string>()
   #isWithdrawn = false

@@ -1,7 +1,9 @@
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import type { ClientListener, ConnectedClient } from '../clients/client-registry.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import { PermitGranter } from '../flow/permit-granter.js'
+import { InboundCommandRelay } from './inbound-command-relay.js'
+import { InboundQueryRelay } from './inbound-query-relay.js'
 import {
   decodeRecord,
   type ExpectedJson,
@@ -9,13 +11,12 @@ import {
   type PermitsJson,
   RECORD_KINDS
 } from './link-records.js'
-import { OfferedCommandHandlers } from './offered-command-handlers.js'
-import { OfferedQueryHandlers } from './offered-query-handlers.js'
-import { OfferedStreams } from './offered-streams.js'
 import type { PeerOptions } from './peer-options.js'
 import { RecordOutput } from './record-output.js'
+import { StreamAdvertiser } from './stream-advertiser.js'
 
-export interface InboundLinkDeps extends Pick<Components, 'commands' | 'queries' | 'clients' | 'admission'> {
+export interface InboundLinkDeps
+  extends Pick<MessagingComponents, 'commands' | 'queries' | 'clients' | 'admission'> {
   readonly options: PeerOptions
   closed(offered: InboundLink): void
 }
@@ -23,9 +24,9 @@ export interface InboundLinkDeps extends Pick<Components, 'commands' | 'queries'
 /** An inbound link, over which another node uses the local handlers of one context. */
 export class InboundLink implements StreamListener, ClientListener {
   readonly #output: RecordOutput
-  readonly #streams: OfferedStreams
-  readonly #commands: OfferedCommandHandlers
-  readonly #queries: OfferedQueryHandlers
+  readonly #streams: StreamAdvertiser
+  readonly #commands: InboundCommandRelay
+  readonly #queries: InboundQueryRelay
   readonly #commandPermits: PermitGranter
   readonly #queryPermits: PermitGranter
   #isWithdrawalAcked = false
@@ -36,9 +37,9 @@ export class InboundLink implements StreamListener, ClientListener {
   ) {
     const { options, commands, queries, clients, admission } = deps
     this.#output = new RecordOutput(call, options.unsentBytesMax)
-    this.#streams = new OfferedStreams(this.#output, () => admission.isLeaving)
-    this.#commands = new OfferedCommandHandlers(commands.context(call.context), this.#streams)
-    this.#queries = new OfferedQueryHandlers(queries.context(call.context), this.#streams)
+    this.#streams = new StreamAdvertiser(this.#output, () => admission.isLeaving)
+    this.#commands = new InboundCommandRelay(commands.context(call.context), this.#streams)
+    this.#queries = new InboundQueryRelay(queries.context(call.context), this.#streams)
     this.#commandPermits = new PermitGranter(options.commandPermits, permits =>
       this.#output.sendJson<PermitsJson>(RECORD_KINDS.permits, 0, { commands: permits })
     )

@@ -1,5 +1,5 @@
 import { isErrorCode } from '../../wire/index.js'
-import type { Failure } from '../handlers/error-response.js'
+import type { MessageFailure } from '../handlers/error-response.js'
 import type { MessageKind } from '../handlers/handler.js'
 
 /** The kinds of record that are exchanged on a link. The numbers are part of the peer protocol and must never change their meaning. */
@@ -124,7 +124,7 @@ export function parseJsonBody<T>({ body }: LinkRecord): T {
 }
 
 /** Parses the body of a failure record. Error codes unknown to this release are mapped to AXONIQ-0001. */
-export function parseFailure(record: LinkRecord): FailureJson & Failure {
+export function parseFailure(record: LinkRecord): FailureJson & MessageFailure {
   const failure = parseJsonBody<FailureJson>(record)
   return { ...failure, code: isErrorCode(failure.code) ? failure.code : 'AXONIQ-0001' }
 }

@@ -1,6 +1,6 @@
 import { reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import {
   decodeRecord,
   type ExpectedJson,
@@ -18,7 +18,7 @@ import { RemoteQueryHandlers } from './remote-query-handlers.js'
 /** The path of the rpc that opens a link. All commands and queries between nodes travel over it. */
 export const HANDLER_LINK_PATH = '/myelin.Handlers/Use'
 
-export interface OutboundLinkDeps extends Pick<Components, 'commands' | 'queries'> {
+export interface OutboundLinkDeps extends Pick<MessagingComponents, 'commands' | 'queries'> {
   readonly options: PeerOptions
   readonly calls: NodeCalls
   /** Called when the other node announces that it is about to stop. */

@@ -1,6 +1,6 @@
 import { type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import { countClients, LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { ProcessorReports } from '../processor/processor-reports.js'
 import { HandlerLinks } from './handler-links.js'
@@ -8,7 +8,7 @@ import { HANDLER_LINK_PATH } from './outbound-link.js'
 import type { PeerOptions } from './peer-options.js'
 import { RemoteClients } from './remote-clients.js'
 
-export interface PeerMessagingDeps extends Components {
+export interface PeerMessagingDeps extends MessagingComponents {
   readonly calls: NodeCalls
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */

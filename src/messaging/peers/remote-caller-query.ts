@@ -1,5 +1,5 @@
 import type { ScannedQuery } from '../../wire/index.js'
-import { type Failure, queueFull } from '../handlers/error-response.js'
+import { type MessageFailure, queueFull } from '../handlers/error-response.js'
 import { HandlerTarget } from '../query/handler-target.js'
 import { linkCongested } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
@@ -15,7 +15,7 @@ export interface RemoteQueryCaller {
   /** Called if the handler went away before it received the query. */
   returned(handler: QueryHandler, queryId: string): void
   /** Reports a failure. If `isRefused` is set, the query ends for all its handlers, not only for `handler`. */
-  failed(handler: QueryHandler, queryId: string, failure: Failure, isRefused: boolean): void
+  failed(handler: QueryHandler, queryId: string, failure: MessageFailure, isRefused: boolean): void
   /** Called when no local handler is processing the query any longer. */
   ended(query: RemoteCallerQuery): void
 }
@@ -88,7 +88,7 @@ export class RemoteCallerQuery extends RunningQuery {
     this.#endIfFinished()
   }
 
-  protected targetFailed({ handler }: HandlerTarget, failure: Failure): void {
+  protected targetFailed({ handler }: HandlerTarget, failure: MessageFailure): void {
     this.caller.failed(handler, this.id, failure, false)
     this.#endIfFinished()
   }

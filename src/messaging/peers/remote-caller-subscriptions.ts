@@ -1,11 +1,11 @@
 import type { SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import type { ErrorCode } from '../../wire/index.js'
-import type { HandlerObserver } from '../handlers/router-context.js'
+import type { HandlerObserver } from '../handlers/per-context-router.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { encodeUnsubscribeById } from '../subscription/handler-messages.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
 import { type FailureJson, RECORD_KINDS } from './link-records.js'
-import type { OfferedStreams } from './offered-streams.js'
+import type { StreamAdvertiser } from './stream-advertiser.js'
 
 /** Tracks the subscription queries that another node has forwarded to local handlers. */
 export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, HandlerObserver {
@@ -14,7 +14,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
 
   constructor(
     private readonly subscriptions: Subscriptions,
-    private readonly streams: OfferedStreams
+    private readonly streams: StreamAdvertiser
   ) {}
 
   /** Forwards a request from the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */

@@ -2,7 +2,7 @@ import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instructions.js'
 import type { RemoteProcessors } from '../processor/event-processors.js'
 import type { ProcessorReports, ReportedProcessor } from '../processor/processor-reports.js'
@@ -33,7 +33,7 @@ interface ReconnectRequest {
   readonly context?: string | undefined
 }
 
-export interface RemoteClientsDeps extends Pick<Components, 'served' | 'platform'> {
+export interface RemoteClientsDeps extends Pick<MessagingComponents, 'served' | 'platform'> {
   readonly rpc: RpcClient
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */

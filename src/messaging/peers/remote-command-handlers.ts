@@ -1,4 +1,4 @@
-import type { CommandContext } from '../command/command-context.js'
+import type { CommandContextRouter } from '../command/command-context-router.js'
 import type { CommandHandler, PendingCommand } from '../command/pending-command.js'
 import { PermitQueue } from '../flow/permit-queue.js'
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
@@ -12,7 +12,7 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
   readonly queue: PermitQueue<PendingCommand>
 
   constructor(
-    readonly context: CommandContext,
+    readonly context: CommandContextRouter,
     readonly link: RemoteLink
   ) {
     super()

@@ -1,6 +1,6 @@
 import type { PermitQueue } from '../flow/permit-queue.js'
 import { Handler, type HandlerOwner, type RegistrationRequest } from '../handlers/handler.js'
-import type { RouterContext } from '../handlers/router-context.js'
+import type { PerContextRouter } from '../handlers/per-context-router.js'
 import {
   type HandlerJson,
   type LinkRecord,
@@ -49,7 +49,7 @@ export class RemoteHandler<Item> extends Handler {
 
 /** Mirrors the command handlers or the query handlers that another node reports for one context. */
 export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
-  abstract readonly context: RouterContext
+  abstract readonly context: PerContextRouter
   /** The handlers by their number on the link. */
   protected readonly handlers = new Map<number, H>()
 

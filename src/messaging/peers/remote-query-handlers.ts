@@ -1,6 +1,6 @@
 import { PermitQueue } from '../flow/permit-queue.js'
 import { HandlerTarget } from '../query/handler-target.js'
-import type { QueryContext } from '../query/query-context.js'
+import type { QueryContextRouter } from '../query/query-context-router.js'
 import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/query-handler.js'
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
@@ -10,7 +10,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
   readonly queue: PermitQueue<QueuedInstruction>
 
   constructor(
-    readonly context: QueryContext,
+    readonly context: QueryContextRouter,
     readonly link: RemoteLink
   ) {
     super()

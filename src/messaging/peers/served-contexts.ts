@@ -14,7 +14,7 @@ export interface ClientNode {
 }
 
 /** The interface through which the cluster tells messaging which nodes serve clients. */
-export interface MessagingPeers {
+export interface ServingNodesProvider {
   /** Returns every context of the cluster with the nodes that serve its clients, possibly including this node. */
   contexts(): ReadonlyMap<string, readonly ClientNode[]>
   /** Registers a listener that is called whenever the result of `contexts` may have changed. */
@@ -34,7 +34,7 @@ export class ServedContexts {
   constructor(private readonly node: string) {}
 
   /** Starts tracking the cluster's view, and notifies the listeners immediately. */
-  follow(peers: MessagingPeers): void {
+  follow(peers: ServingNodesProvider): void {
     this.#isInCluster = true
     const refresh = () => {
       this.#update(peers.contexts())

@@ -1,6 +1,6 @@
 import { groupBy, type Timer } from '../../kernel/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import { chooseNode, countMatchingTags } from './choose-node.js'
 import type { ClientMover } from './client-mover.js'
 import type { ClientPlacement, NodeWithLoad } from './client-placement.js'
@@ -15,7 +15,7 @@ export interface BalancingOptions {
   readonly rateMs: number
 }
 
-export interface ClientBalancerDeps extends Pick<Components, 'clock' | 'clients' | 'served'> {
+export interface ClientBalancerDeps extends Pick<MessagingComponents, 'clock' | 'clients' | 'served'> {
   /** The name of this node. */
   readonly node: string
   readonly placement: ClientPlacement

@@ -1,5 +1,5 @@
 import type { Timer } from '../../kernel/index.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 
 /** How long a client may take to finish its current work. After that, it is asked to reconnect regardless. */
 const FINISH_TIMEOUT_MS = 1_000
@@ -7,7 +7,10 @@ const POLL_INTERVAL_MS = 20
 /** If a client is still connected this long after the reconnect request, the server resumes delivering messages to it. */
 const RESUME_AFTER_MS = 10_000
 
-export type ClientMoverDeps = Pick<Components, 'clock' | 'clients' | 'commands' | 'queries' | 'platform'>
+export type ClientMoverDeps = Pick<
+  MessagingComponents,
+  'clock' | 'clients' | 'commands' | 'queries' | 'platform'
+>
 
 /** One handler stream of a client that is about to move. */
 interface MovingHandler {

@@ -1,12 +1,12 @@
 import { ServerError } from '../../wire/index.js'
 import { nodeStoppingError } from '../admission.js'
 import type { ClientDescription } from '../clients/client-registry.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 import type { ClientNode } from '../peers/served-contexts.js'
 import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 
-export interface ClientPlacementDeps extends Pick<Components, 'served' | 'clients' | 'admission'> {
+export interface ClientPlacementDeps extends Pick<MessagingComponents, 'served' | 'clients' | 'admission'> {
   /** The name of this node. */
   readonly node: string
   /** The client counts of the other nodes, or undefined if this node has no peer transport. */

@@ -1,7 +1,7 @@
 import type { Timer } from '../../kernel/index.js'
 import { defineRpc, type RpcClient } from '../../peers/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import type { Components } from '../components.js'
+import type { MessagingComponents } from '../components.js'
 
 /** The number of clients that one component has on a node, in one context. */
 export interface ClientCount {
@@ -29,7 +29,7 @@ interface Expected {
   readonly untilMs: number
 }
 
-export interface NodeLoadsDeps extends Pick<Components, 'clock' | 'served'> {
+export interface NodeLoadsDeps extends Pick<MessagingComponents, 'clock' | 'served'> {
   readonly rpc: RpcClient
 }
 

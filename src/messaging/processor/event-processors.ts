@@ -25,12 +25,12 @@ export interface RemoteProcessors {
 }
 
 /** Name of the strategy that spreads segments evenly across clients, limited by each client's number of threads. */
-export const THREAD_NUMBER = 'threadNumber'
+export const THREAD_NUMBER_STRATEGY = 'threadNumber'
 
 /** The load-balancing strategies that the admin APIs list. */
 export const BALANCING_STRATEGIES: readonly { readonly name: string; readonly label: string }[] = [
   { name: 'disabled', label: 'Disabled' },
-  { name: THREAD_NUMBER, label: 'Thread Number' }
+  { name: THREAD_NUMBER_STRATEGY, label: 'Thread Number' }
 ]
 
 /**
@@ -118,7 +118,7 @@ export class EventProcessors {
 
   /** Rebalances the segments now, one move at a time. Does nothing unless the strategy is `threadNumber`. */
   async balance(processor: ProcessorIdentity, strategy: string): Promise<void> {
-    if (strategy !== THREAD_NUMBER) return
+    if (strategy !== THREAD_NUMBER_STRATEGY) return
     for (const { segmentId, targetClientId } of planSegmentMoves(await this.#get(processor))) {
       await this.move(processor, segmentId, targetClientId)
     }

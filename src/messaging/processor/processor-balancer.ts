@@ -1,6 +1,6 @@
 import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import { type EventProcessors, THREAD_NUMBER } from './event-processors.js'
+import { type EventProcessors, THREAD_NUMBER_STRATEGY } from './event-processors.js'
 import { processorOverview } from './processor-overview.js'
 import { isSameProcessor, type ProcessorIdentity, type ProcessorStatus } from './processor-status.js'
 import { planSegmentMoves } from './thread-number-balance.js'
@@ -14,7 +14,7 @@ export interface BalancingPlan {
 }
 
 /** The strategy names that clients may send. All except the first disable automatic balancing. */
-export const STRATEGY_NAMES: readonly string[] = [THREAD_NUMBER, 'disabled', 'default', 'DEFAULT']
+export const STRATEGY_NAMES: readonly string[] = [THREAD_NUMBER_STRATEGY, 'disabled', 'default', 'DEFAULT']
 
 const ROUND_MS = 5000
 const ROUNDS_BETWEEN_MAX = 128
@@ -53,7 +53,7 @@ export class ProcessorBalancer {
   }
 
   strategyOf(processor: ProcessorIdentity): string {
-    return this.#plan?.includes(processor) ? THREAD_NUMBER : 'disabled'
+    return this.#plan?.includes(processor) ? THREAD_NUMBER_STRATEGY : 'disabled'
   }
 
   /**
@@ -69,9 +69,9 @@ export class ProcessorBalancer {
     if (!STRATEGY_NAMES.includes(strategy))
       throw new ServerError(
         'AXONIQ-2311',
-        `Unknown strategy "${strategy}". Use ${THREAD_NUMBER} or disabled.`
+        `Unknown strategy "${strategy}". Use ${THREAD_NUMBER_STRATEGY} or disabled.`
       )
-    await this.#plan.set(processor, strategy === THREAD_NUMBER)
+    await this.#plan.set(processor, strategy === THREAD_NUMBER_STRATEGY)
   }
 
   stop(): void {
@@ -111,7 +111,7 @@ export class ProcessorBalancer {
     const fields = { context: status.context, processor: status.name }
     this.stats.attempts++
     try {
-      await this.processors.balance(status, THREAD_NUMBER)
+      await this.processors.balance(status, THREAD_NUMBER_STRATEGY)
       this.deps.log.info(fields, 'asked clients to release segments to balance an event processor')
     } catch (error) {
       this.stats.failures++

@@ -1,7 +1,7 @@
 import type { ProcessorStatus } from './processor-status.js'
 
 /** The segments that one client has claimed. */
-export interface BalanceInstance {
+export interface SegmentAssignment {
   readonly clientId: string
   /** Maximum number of segments that the client can claim. */
   readonly capacity: number
@@ -13,13 +13,13 @@ export interface SegmentMove {
   readonly targetClientId: string
 }
 
-interface Share extends BalanceInstance {
+interface Share extends SegmentAssignment {
   readonly segmentIds: number[]
 }
 
 /** Returns the moves that balance an event processor. Skips paused instances, because they would not claim any segments. */
 export function planSegmentMoves({ instances }: ProcessorStatus): SegmentMove[] {
-  return threadNumberMoves(
+  return planEvenDistribution(
     instances
       .filter(({ isRunning }) => isRunning)
       .map(({ client, capacity, segments }) => ({
@@ -31,7 +31,7 @@ export function planSegmentMoves({ instances }: ProcessorStatus): SegmentMove[] 
 }
 
 /** Returns the moves that spread the segments across the clients as evenly as their threads allow. */
-export function threadNumberMoves(instances: readonly BalanceInstance[]): SegmentMove[] {
+export function planEvenDistribution(instances: readonly SegmentAssignment[]): SegmentMove[] {
   const shares: Share[] = instances.map(instance => ({ ...instance, segmentIds: [...instance.segmentIds] }))
   const moves: SegmentMove[] = []
   for (let move = nextMove(shares); move !== undefined; move = nextMove(shares)) moves.push(move)

@@ -8,11 +8,11 @@ import {
 } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { AwaitedHandlers } from '../handlers/awaited-handlers.js'
-import { encodeErrorResponse, type Failure, limitExceeded } from '../handlers/error-response.js'
-import { ActiveQuery, type QueryOwner } from './active-query.js'
+import { encodeErrorResponse, limitExceeded, type MessageFailure } from '../handlers/error-response.js'
+import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import type { HandlerTarget } from './handler-target.js'
-import { noHandler } from './query-failure.js'
+import { LocalCallerQuery, type QueryOwner } from './local-caller-query.js'
+import { noHandlerFailure } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
 import type { QueryRoutes } from './query-routes.js'
@@ -27,18 +27,21 @@ export class ActiveQueries implements QueryOwner {
     private readonly context: string,
     private readonly routes: QueryRoutes,
     private readonly shared: SharedQueryState,
-    private readonly awaited: Pick<AwaitedHandlers<ActiveQuery>, 'canHold' | 'hold' | 'remove' | 'waiting'>
+    private readonly awaited: Pick<
+      HandlerWaitQueue<LocalCallerQuery>,
+      'canHold' | 'hold' | 'remove' | 'waiting'
+    >
   ) {}
 
   /** Routes a query from a local client; see `QueryRouter.query`. */
-  dispatch(request: Buffer, caller: OutboundStream, clientId: string): ActiveQuery | undefined {
+  dispatch(request: Buffer, caller: OutboundStream, clientId: string): LocalCallerQuery | undefined {
     const scanned = scanQueryRequest(request)
     const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
     this.shared.admission.checkMessage(this.context, head.clientId, () => scanRequestMetaData(request))
     this.shared.stats.received(this.context)
     const registrations = this.#select(head, request)
     const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
-    const failure = isHandled ? this.#checkAdmission(head, request) : noHandler(head.query)
+    const failure = isHandled ? this.#checkAdmission(head, request) : noHandlerFailure(head.query)
     if (failure !== undefined) {
       this.#reject(head, caller, failure)
       return undefined
@@ -46,7 +49,7 @@ export class ActiveQueries implements QueryOwner {
     const { unsentBytesMax, waitMs } = this.shared.options
     const output = new BoundedOutput(caller, unsentBytesMax)
     // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the query's lifetime.
-    const query = new ActiveQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
+    const query = new LocalCallerQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
     this.#add(query)
     if (registrations.length > 0) query.dispatch(registrations)
     else this.awaited.hold(head.query, query)
@@ -54,7 +57,7 @@ export class ActiveQueries implements QueryOwner {
   }
 
   /** Admits a query that another node has sent to local handlers. Returns the failure if the query is rejected. */
-  accept(query: RunningQuery): Failure | undefined {
+  accept(query: RunningQuery): MessageFailure | undefined {
     const failure = this.#checkAdmission(query.head, query.request)
     if (failure === undefined) this.#add(query)
     return failure
@@ -82,13 +85,13 @@ export class ActiveQueries implements QueryOwner {
   /** Reroutes a query whose remote handler went away before receiving it. */
   returned(handler: QueryHandler, requestId: string): void {
     const query = this.#queries.get(requestId)
-    if (query instanceof ActiveQuery) query.returned(handler)
+    if (query instanceof LocalCallerQuery) query.returned(handler)
   }
 
   /** Processes an error that another node reports for one of its handlers. If `isRefused` is set, the query ends for all handlers. */
-  fail(handler: QueryHandler, requestId: string, failure: Failure, isRefused: boolean): void {
+  fail(handler: QueryHandler, requestId: string, failure: MessageFailure, isRefused: boolean): void {
     const query = this.#queries.get(requestId)
-    if (!(query instanceof ActiveQuery)) return
+    if (!(query instanceof LocalCallerQuery)) return
     if (isRefused) query.reject(failure)
     else query.fail(handler, failure)
   }
@@ -116,7 +119,7 @@ export class ActiveQueries implements QueryOwner {
   }
 
   handlerCompleted(
-    { head }: ActiveQuery,
+    { head }: LocalCallerQuery,
     { registration, hasFailed }: HandlerTarget,
     durationMs: number
   ): void {
@@ -131,7 +134,7 @@ export class ActiveQueries implements QueryOwner {
     if (hasFailed && timer !== undefined) timer.errors++
   }
 
-  handlerFailed(query: ActiveQuery, response: Buffer): Buffer {
+  handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer {
     this.shared.stats.handlerErrors++
     const { budget } = this.shared
     budget.release(query)
@@ -151,7 +154,10 @@ export class ActiveQueries implements QueryOwner {
     this.shared.stats.failed(code)
   }
 
-  substitute({ head, request }: ActiveQuery, { stream }: QueryRegistration): QueryRegistration | undefined {
+  substitute(
+    { head, request }: LocalCallerQuery,
+    { stream }: QueryRegistration
+  ): QueryRegistration | undefined {
     return this.routes
       .select(head.query, request)
       .find(registration => registration.stream.componentName === stream.componentName)
@@ -160,14 +166,15 @@ export class ActiveQueries implements QueryOwner {
   ended(query: RunningQuery): void {
     this.#queries.delete(query.head.messageIdentifier)
     this.shared.release(query)
-    if (this.awaited.waiting > 0 && query instanceof ActiveQuery) this.awaited.remove(query)
+    if (this.awaited.waiting > 0 && query instanceof LocalCallerQuery) this.awaited.remove(query)
   }
 
   /** Tries again to route a query that had no handler. If `isLate` is set, the query has waited too long and fails. */
-  retry(query: ActiveQuery, isLate: boolean): void {
+  retry(query: LocalCallerQuery, isLate: boolean): void {
     const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
     if (registrations.length > 0) query.dispatch(registrations)
-    else if (isLate || !this.awaited.hold(query.head.query, query)) query.reject(noHandler(query.head.query))
+    else if (isLate || !this.awaited.hold(query.head.query, query))
+      query.reject(noHandlerFailure(query.head.query))
   }
 
   #select(head: ScannedQuery, request: Buffer): QueryRegistration[] {
@@ -184,7 +191,7 @@ export class ActiveQueries implements QueryOwner {
     this.shared.acquire(query, query.request.length)
   }
 
-  #checkAdmission({ query, messageIdentifier }: ScannedQuery, request: Buffer): Failure | undefined {
+  #checkAdmission({ query, messageIdentifier }: ScannedQuery, request: Buffer): MessageFailure | undefined {
     if (this.#queries.has(messageIdentifier)) {
       const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
       return { code: 'AXONIQ-5007', message }
@@ -192,7 +199,7 @@ export class ActiveQueries implements QueryOwner {
     return this.shared.checkLimits(query, request.length, this.context, this.#queries.size)
   }
 
-  #reject(head: ScannedQuery, caller: OutboundStream, failure: Failure): void {
+  #reject(head: ScannedQuery, caller: OutboundStream, failure: MessageFailure): void {
     this.failed(failure.code)
     caller.write(encodeErrorResponse(this.randomId(), head.messageIdentifier, failure))
     caller.end()

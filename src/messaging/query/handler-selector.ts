@@ -13,7 +13,7 @@ const SLACK_FACTOR = 1.25
 const SLACK_MS = 1
 
 /** Prefers the instances that are likely to respond first: those with low latency and few outstanding queries. */
-export class MetricsSelector implements HandlerSelector {
+export class LowestLatencySelector implements HandlerSelector {
   readonly #roundRobin = new RoundRobin()
   #count = 0
 

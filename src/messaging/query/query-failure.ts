@@ -1,27 +1,31 @@
 import type { ScannedQuery } from '../../wire/index.js'
-import { type Failure, limitExceeded } from '../handlers/error-response.js'
+import { limitExceeded, type MessageFailure } from '../handlers/error-response.js'
 import type { QueryHandler } from './query-handler.js'
 
 /** Returns the failure for a query name that has no handler (AXONIQ-5000). Clients match its text. */
-export function noHandler(query: string): Failure {
+export function noHandlerFailure(query: string): MessageFailure {
   return { code: 'AXONIQ-5000', message: `No handler for query: ${query}` }
 }
 
 /** Returns the failure for a query whose responses are piling up on the link to the caller's node (AXONIQ-1900). */
-export function linkCongested({ query }: ScannedQuery): Failure {
+export function linkCongested({ query }: ScannedQuery): MessageFailure {
   return limitExceeded(
     `The connection between two nodes cannot keep up with the responses to ${query}. Request fewer results at a time, or retry later.`
   )
 }
 
 /** Returns the failure for a query whose handler disconnected before completing it (AXONIQ-4001). */
-export function connectionLost({ query }: ScannedQuery, { clientId }: QueryHandler, reason: string): Failure {
+export function connectionLost(
+  { query }: ScannedQuery,
+  { clientId }: QueryHandler,
+  reason: string
+): MessageFailure {
   const message = `The connection to handler ${clientId} was lost (${reason}) before it completed ${query}.`
   return { code: 'AXONIQ-4001', message }
 }
 
 /** Returns the failure for a query that timed out in a handler's queue (AXONIQ-5006). */
-export function expiredInQueue({ query }: ScannedQuery, { clientId }: QueryHandler): Failure {
+export function expiredInQueue({ query }: ScannedQuery, { clientId }: QueryHandler): MessageFailure {
   const message = `Query ${query} timed out in the queue for handler ${clientId}. Increase the query's timeout, or let the handler grant more permits.`
   return { code: 'AXONIQ-5006', message }
 }

@@ -3,8 +3,8 @@ import { MessageRouter } from '../handlers/message-router.js'
 import type { RouterDeps } from '../handlers/router-state.js'
 import type { SubscriptionCall } from '../subscription/subscription-call.js'
 import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
-import type { ActiveQuery } from './active-query.js'
-import { QueryContext } from './query-context.js'
+import type { LocalCallerQuery } from './local-caller-query.js'
+import { QueryContextRouter } from './query-context-router.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryHandlerStream } from './query-handler-stream.js'
 import type { QueryRegistration } from './query-registration.js'
@@ -12,7 +12,7 @@ import type { QueryOptions } from './shared-query-state.js'
 import { SharedQueryState } from './shared-query-state.js'
 
 /** Forwards each query to one handler per component, and forwards the responses and updates to the caller. Payloads are not decoded. */
-export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContext> {
+export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContextRouter> {
   constructor(options: QueryOptions, deps: RouterDeps) {
     super(new SharedQueryState('query', options, deps))
   }
@@ -32,7 +32,12 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
    * Returns the query, or undefined if it was rejected. The query can be cancelled, and must be resumed whenever the caller's transport
    * drains. `clientId` is used if the request has no client id. Throws if the request is malformed or `Admission` rejects it.
    */
-  query(context: string, request: Buffer, caller: OutboundStream, clientId = ''): ActiveQuery | undefined {
+  query(
+    context: string,
+    request: Buffer,
+    caller: OutboundStream,
+    clientId = ''
+  ): LocalCallerQuery | undefined {
     return this.context(context).active.dispatch(request, caller, clientId)
   }
 
@@ -52,7 +57,7 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
     return this.byName.get(context)?.subscriptions.size ?? 0
   }
 
-  protected createContext(name: string): QueryContext {
-    return new QueryContext(name, this.shared)
+  protected createContext(name: string): QueryContextRouter {
+    return new QueryContextRouter(name, this.shared)
   }
 }

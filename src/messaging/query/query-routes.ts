@@ -1,6 +1,6 @@
 import { scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import { preferredByTags } from '../routing/tag-preference.js'
+import { selectBestTagMatches } from '../routing/tag-preference.js'
 import type { HandlerSelector } from './handler-selector.js'
 import type { QueryHandler } from './query-handler.js'
 import { QueryRegistration } from './query-registration.js'
@@ -95,7 +95,7 @@ export class QueryRoutes {
 
   #preferred(registrations: readonly QueryRegistration[], request: Buffer): readonly QueryRegistration[] {
     const preferred = this.clients.hasTags(this.context)
-      ? preferredByTags(registrations, scanRequestMetaData(request), ({ stream }) => stream.tags)
+      ? selectBestTagMatches(registrations, scanRequestMetaData(request), ({ stream }) => stream.tags)
       : registrations
     const isRemote = ({ stream }: QueryRegistration) => stream.node !== undefined
     if (!preferred.some(isRemote) || preferred.every(isRemote)) return preferred

@@ -1,11 +1,11 @@
 import type { ScannedQuery } from '../../wire/index.js'
-import { type Failure, queueFull } from '../handlers/error-response.js'
+import { type MessageFailure, queueFull } from '../handlers/error-response.js'
 import { encodeQueryForHandler } from './handler-instructions.js'
 import type { HandlerTarget, TargetQuery } from './handler-target.js'
 import { connectionLost, expiredInQueue } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
 
-/** A query that its handlers have not completed yet. It comes from a local caller (`ActiveQuery`) or another node (`RemoteCallerQuery`). */
+/** A query that its handlers have not completed yet. It comes from a local caller (`LocalCallerQuery`) or another node (`RemoteCallerQuery`). */
 export abstract class RunningQuery implements TargetQuery {
   readonly receivedAtMs: number
   /** Whether this streaming query has chosen the handler that supplies its responses. It chooses the first one to respond successfully. */
@@ -82,5 +82,5 @@ export abstract class RunningQuery implements TargetQuery {
   /** Called when the query as a whole has been running for more than `limitMs`. */
   abstract timeOut(limitMs: number): void
   /** Reports the failure of a target to the caller. The target is already marked as finished. */
-  protected abstract targetFailed(target: HandlerTarget, failure: Failure): void
+  protected abstract targetFailed(target: HandlerTarget, failure: MessageFailure): void
 }

@@ -4,7 +4,7 @@ import type { MetaDataText } from '../../wire/index.js'
  * Returns the candidates whose tags best match a message's metadata. A tag scores +1 if the metadata has the same value for its key, and -1
  * if the metadata has a different value. Other tags score 0. The best score may be negative.
  */
-export function preferredByTags<C>(
+export function selectBestTagMatches<C>(
   candidates: readonly C[],
   metaData: MetaDataText,
   tagsOf: (candidate: C) => ReadonlyMap<string, string>

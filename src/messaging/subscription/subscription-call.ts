@@ -12,7 +12,7 @@ import {
   scanEnvelope
 } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { errorResponse } from '../handlers/error-response.js'
+import { buildErrorResponse } from '../handlers/error-response.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 
 /** Field numbers of `SubscriptionQueryRequest` in query.proto. That message has no instruction id field. */
@@ -89,7 +89,7 @@ export class SubscriptionCall implements Subscriber {
   initialResultFailed(code: ErrorCode, message: string): void {
     const id = this.#subscription?.id
     if (id === undefined) return
-    const value = errorResponse(this.host.randomId(), id, { code, message })
+    const value = buildErrorResponse(this.host.randomId(), id, { code, message })
     this.deliver(
       encodeMessage(SubscriptionQueryResponse, {
         messageIdentifier: this.host.randomId(),

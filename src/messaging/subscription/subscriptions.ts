@@ -8,8 +8,8 @@ import {
 } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { AwaitedHandlers } from '../handlers/awaited-handlers.js'
-import { noHandler } from '../query/query-failure.js'
+import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { noHandlerFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRoutes } from '../query/query-routes.js'
 import type { SharedQueryState } from '../query/shared-query-state.js'
@@ -47,7 +47,7 @@ export class Subscriptions implements SubscriptionHost {
     private readonly context: string,
     private readonly routes: QueryRoutes,
     private readonly shared: SharedQueryState,
-    private readonly awaited: Pick<AwaitedHandlers<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
+    private readonly awaited: Pick<HandlerWaitQueue<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
   ) {}
 
   get size(): number {
@@ -120,7 +120,7 @@ export class Subscriptions implements SubscriptionHost {
     if (waitingRequest === undefined) return
     subscription.waitingRequest = undefined
     if (!isLate) this.requestInitialResult(subscription, waitingRequest)
-    else subscriber.initialResultFailed('AXONIQ-5000', noHandler(query).message)
+    else subscriber.initialResultFailed('AXONIQ-5000', noHandlerFailure(query).message)
   }
 
   /** Forwards a `SubscriptionQueryResponse` to its subscriber. If the subscription query is unknown, tells the handler to unsubscribe. */
@@ -204,7 +204,7 @@ export class Subscriptions implements SubscriptionHost {
     const { subscriptionsMax } = this.shared.options
     if (handlers === 0 && !this.awaited.canHold(query)) {
       // Clients recognize this error by its description and by the status CANCELLED, although AXONIQ-5000 normally has another status.
-      throw new ServerError('AXONIQ-5000', noHandler(query).message, {
+      throw new ServerError('AXONIQ-5000', noHandlerFailure(query).message, {
         status: GrpcStatus.CANCELLED,
         description: 'AXONIQ-5000'
       })

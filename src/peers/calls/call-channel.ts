@@ -1,6 +1,6 @@
 import { type Clock, type Logger, systemClock } from '../../kernel/index.js'
 import { FrameKind } from '../frames/frame.js'
-import type { OpenedFrame } from '../frames/index.js'
+import type { ParsedFrame } from '../frames/index.js'
 import { FrameBatch } from './frame-batch.js'
 import type { MessageReceiver } from './message-receiver.js'
 import type { MessageSender } from './message-sender.js'
@@ -51,7 +51,7 @@ export interface ChannelCall {
   /** Called when the peer has sent its last message. */
   onRemoteEnd(): void
   /** Called when the peer has failed or cancelled the call. */
-  onRemoteFail(frame: OpenedFrame): void
+  onRemoteFail(frame: ParsedFrame): void
   onBroken(reason: string): void
 }
 
@@ -115,7 +115,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     return this.#isBackpressured
   }
 
-  onFrame(frame: OpenedFrame): void {
+  onFrame(frame: ParsedFrame): void {
     const { kind, body } = frame
     if (this.isClosed || kind < FrameKind.callOpen || kind > FrameKind.callCredit) return
     const id = body.varint()
@@ -190,7 +190,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.#drainWaiters.delete(call.sender)
   }
 
-  protected abstract onOpen(id: number, frame: OpenedFrame): void
+  protected abstract onOpen(id: number, frame: ParsedFrame): void
 
   protected schedule(): void {
     if (this.#isScheduled || this.#isBackpressured) return

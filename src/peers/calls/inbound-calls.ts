@@ -1,6 +1,6 @@
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { CALLER_BYTES_MAX, ServerError } from '../../wire/index.js'
-import { beginFrame, FrameKind, type OpenedFrame } from '../frames/index.js'
+import { beginFrame, FrameKind, type ParsedFrame } from '../frames/index.js'
 import type { ServedMethods } from '../served-methods.js'
 import { CallChannel, type CallChannelOptions, type CallLink } from './call-channel.js'
 import { writeFailure } from './call-failure.js'
@@ -47,7 +47,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     log.error({ err: error, path, context, node }, 'call from a peer failed unexpectedly')
   }
 
-  protected override onOpen(id: number, { body }: OpenedFrame): void {
+  protected override onOpen(id: number, { body }: ParsedFrame): void {
     const path = body.text(PATH_BYTES_MAX, 'a path')
     const context = body.text(CONTEXT_BYTES_MAX, 'a context')
     const caller = body.text(CALLER_BYTES_MAX, 'a caller') || undefined

@@ -21,7 +21,7 @@ export class InboundUnaryCall extends InboundCall implements UnaryCall {
     if (this.#request !== undefined) this.abort(messageCountError('more than one'))
     else {
       this.#request = message
-      this.receiver.hold(message.length)
+      this.receiver.chargeBufferedBytes(message.length)
     }
   }
 
@@ -43,7 +43,7 @@ export class InboundUnaryCall extends InboundCall implements UnaryCall {
     this.#request = undefined
     if (request === undefined) this.fail(messageCountError('none'))
     else {
-      this.receiver.hold(-request.length)
+      this.receiver.chargeBufferedBytes(-request.length)
       this.method.handle(request, this)
     }
   }

@@ -64,11 +64,11 @@ export class MessageReceiver {
     if (message === undefined) return
     this.#held ??= []
     this.#held.push(message)
-    this.hold(message.length)
+    this.chargeBufferedBytes(message.length)
   }
 
   /** Charges buffered bytes to the connection's limit. A negative value releases them. */
-  hold(bytes: number): void {
+  chargeBufferedBytes(bytes: number): void {
     this.#heldBytes += bytes
     this.channel.heldBytes += bytes
     const { heldBytesMax } = this.channel.limits
@@ -99,7 +99,7 @@ export class MessageReceiver {
   close(): void {
     this.#isClosed = true
     this.#onDrained = undefined
-    this.hold(-this.#heldBytes)
+    this.chargeBufferedBytes(-this.#heldBytes)
     this.#fragments = undefined
     this.#held = undefined
   }
@@ -111,7 +111,7 @@ export class MessageReceiver {
         const held = this.#held
         const message = held.shift() as Buffer
         if (held.length === 0) this.#held = undefined
-        this.hold(-message.length)
+        this.chargeBufferedBytes(-message.length)
         this.owner.onMessage(message)
         if (this.#isClosed) return
         this.#settle(message.length + MESSAGE_COST_BYTES)
@@ -146,10 +146,10 @@ export class MessageReceiver {
     const { messageBytesMax } = this.channel.limits
     if (this.#fragmentBytes > messageBytesMax)
       this.owner.onReceiveOverflow(`The message exceeds the maximum of ${messageBytesMax} bytes`)
-    else this.hold(fragment.length)
+    else this.chargeBufferedBytes(fragment.length)
     if (isMore || this.#fragments === undefined) return undefined
     const message = Buffer.concat(this.#fragments, this.#fragmentBytes)
-    this.hold(-this.#fragmentBytes)
+    this.chargeBufferedBytes(-this.#fragmentBytes)
     this.#fragmentBytes = 0
     this.#fragments = undefined
     return message

@@ -1,6 +1,6 @@
 import { ServerError } from '../../wire/index.js'
 import { FrameKind } from '../frames/frame.js'
-import type { OpenedFrame } from '../frames/index.js'
+import type { ParsedFrame } from '../frames/index.js'
 import type { NodeCallListener, NodeCallRequest, OutgoingCall } from '../node-calls.js'
 import { CallChannel, type ChannelCall } from './call-channel.js'
 import { readFailure, writeFailure } from './call-failure.js'
@@ -37,7 +37,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     return call
   }
 
-  override onFrame(frame: OpenedFrame): void {
+  override onFrame(frame: ParsedFrame): void {
     if (frame.kind === FrameKind.goodbye) this.#lastReceivedId = frame.body.varint()
     else super.onFrame(frame)
   }
@@ -65,7 +65,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
   }
 
   /** Rejects the frame. The peer may not open calls on a connection that this node initiated; it may only respond. */
-  protected override onOpen(_id: number, { body }: OpenedFrame): void {
+  protected override onOpen(_id: number, { body }: ParsedFrame): void {
     body.fail('the peer opened a call on a connection that it did not initiate')
   }
 
@@ -142,7 +142,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
     else this.receiver.whenDrained(() => this.#succeed())
   }
 
-  onRemoteFail({ body }: OpenedFrame): void {
+  onRemoteFail({ body }: ParsedFrame): void {
     const { error, isUnprocessed } = readFailure(body)
     this.receiver.whenDrained(() => this.#fail(error, isUnprocessed))
   }

@@ -1,7 +1,7 @@
 import { counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
 import type { GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
 import { MemoryQuota } from '../../wire/grpc/index.js'
-import type { ForwardingContext, ForwardingOptions } from './forwarding-context.js'
+import type { ForwardingOptions, ForwardingState } from './forwarding-state.js'
 import { retryableClientStream } from './retryable-stream.js'
 import { retryableUnary } from './retryable-unary.js'
 import { RouteWatcher } from './route-watcher.js'
@@ -15,7 +15,7 @@ const RETRY_BUFFER_BYTES_MAX = 256 * 1024 * 1024
  * use the unwrapped methods, so a call is forwarded at most once.
  */
 export class Forwarding implements MetricsSource {
-  readonly #context: ForwardingContext
+  readonly #context: ForwardingState
 
   constructor(options: ForwardingOptions) {
     this.#context = {

@@ -2,7 +2,6 @@ import type { ServerCall } from '../../wire/grpc/index.js'
 import { encodeCaller, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
 import { CallDecorator } from './call-decorator.js'
-import type { ForwardingContext } from './forwarding-context.js'
 import {
   isConnectionFailure,
   isLeadershipError,
@@ -12,6 +11,7 @@ import {
   noNodeError,
   outcomeUnknownError
 } from './forwarding-errors.js'
+import type { ForwardingState } from './forwarding-state.js'
 import type { TargetResolver } from './target-resolver.js'
 
 /** Calls larger than this use the data lane, so that they do not delay small messages. */
@@ -24,7 +24,7 @@ const MESSAGE_OVERHEAD_BYTES = 128
  * execute the call, the messages are resent to the next leader. A local service receives this object in place of the client's call.
  */
 export abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
-  readonly #forwarding: ForwardingContext
+  readonly #forwarding: ForwardingState
   #remote: OutgoingCall | undefined
   #retainedBytes = 0
   #isEnded = false

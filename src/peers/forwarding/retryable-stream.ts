@@ -5,7 +5,7 @@ import type {
   StreamListener,
   StreamMethod
 } from '../../wire/grpc/index.js'
-import type { ForwardingContext } from './forwarding-context.js'
+import type { ForwardingState } from './forwarding-state.js'
 import { RetryableCall } from './retryable-call.js'
 import { TargetResolver } from './target-resolver.js'
 
@@ -13,7 +13,7 @@ import { TargetResolver } from './target-resolver.js'
 export function retryableClientStream(
   method: StreamMethod,
   route: CallRoute,
-  forwarding: ForwardingContext
+  forwarding: ForwardingState
 ): StreamMethod {
   return {
     ...method,

@@ -1,5 +1,5 @@
 import type { CallRoute, UnaryCall, UnaryMethod } from '../../wire/grpc/index.js'
-import type { ForwardingContext } from './forwarding-context.js'
+import type { ForwardingState } from './forwarding-state.js'
 import { RetryableCall } from './retryable-call.js'
 import { TargetResolver } from './target-resolver.js'
 
@@ -7,7 +7,7 @@ import { TargetResolver } from './target-resolver.js'
 export function retryableUnary(
   method: UnaryMethod,
   route: CallRoute,
-  forwarding: ForwardingContext
+  forwarding: ForwardingState
 ): UnaryMethod {
   return {
     ...method,

@@ -1,6 +1,5 @@
 import type { CallRoute, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
 import { encodeCaller, type ServerError } from '../../wire/index.js'
-import type { ForwardingContext } from './forwarding-context.js'
 import {
   isConnectionFailure,
   isSafeToRetry,
@@ -8,6 +7,7 @@ import {
   streamLostError,
   streamMovedError
 } from './forwarding-errors.js'
+import type { ForwardingState } from './forwarding-state.js'
 import { ObservedStream } from './observed-stream.js'
 import { StreamProxy } from './stream-proxy.js'
 import { TargetResolver } from './target-resolver.js'
@@ -16,7 +16,7 @@ import { TargetResolver } from './target-resolver.js'
 export function routedStream(
   method: StreamMethod,
   route: CallRoute,
-  forwarding: ForwardingContext
+  forwarding: ForwardingState
 ): StreamMethod {
   return {
     ...method,

@@ -1,5 +1,5 @@
 import type { CallRoute } from '../../wire/grpc/index.js'
-import type { ForwardingContext } from './forwarding-context.js'
+import type { ForwardingState } from './forwarding-state.js'
 
 /** Delay before retrying a node that rejected the call, unless the route changes sooner. */
 const RETRY_MS = 100
@@ -14,7 +14,7 @@ export class TargetResolver {
   constructor(
     private readonly context: string,
     public route: CallRoute,
-    readonly forwarding: ForwardingContext
+    readonly forwarding: ForwardingState
   ) {}
 
   /** The node to try next, or undefined if there currently is none. */

@@ -38,7 +38,7 @@ export interface Welcome {
  * Tells the caller that the group members it addressed are not on this node. If `members` is empty, the caller has reached the wrong node
  * or the wrong incarnation.
  */
-export interface GoneNotice {
+export interface MemberNotFoundNotice {
   readonly node: string
   readonly incarnation: number
   readonly members: readonly GroupMember[]
@@ -140,7 +140,7 @@ export function decodeProofs(body: ByteReader): string[] {
   return Array.from({ length: count }, () => body.text(NONCE_BYTES_MAX, 'a proof'))
 }
 
-export function encodeGone({ node, incarnation, members }: GoneNotice): Buffer {
+export function encodeMemberNotFound({ node, incarnation, members }: MemberNotFoundNotice): Buffer {
   const writer = beginFrame(FrameKind.gone, 128)
   writer.text(node)
   writer.varint(incarnation)
@@ -152,7 +152,7 @@ export function encodeGone({ node, incarnation, members }: GoneNotice): Buffer {
   return writer.finish()
 }
 
-export function decodeGone(body: ByteReader): GoneNotice {
+export function decodeMemberNotFound(body: ByteReader): MemberNotFoundNotice {
   const node = body.text(NAME_BYTES_MAX, 'a name')
   const incarnation = body.integer(1, Number.MAX_SAFE_INTEGER, 'incarnation')
   const count = body.integer(0, MEMBERS_MAX, 'number of members')

@@ -41,7 +41,7 @@ export function beginFrame(kind: number, capacity: number): ByteWriter {
 }
 
 /** A frame whose version and kind have been read. */
-export interface OpenedFrame {
+export interface ParsedFrame {
   readonly kind: number
   readonly body: ByteReader
   /** The buffer that contains the frame. */
@@ -51,7 +51,7 @@ export interface OpenedFrame {
 }
 
 /** Reads the version and kind of the frame in [`start`, `end`). Throws `MalformedFrameError` if the version is incompatible. */
-export function openFrame(bytes: Buffer, start = 0, end = bytes.length): OpenedFrame {
+export function parseFrameHeader(bytes: Buffer, start = 0, end = bytes.length): ParsedFrame {
   const body = new ByteReader(bytes, start, end)
   const version = body.u8()
   if (version >> 4 !== FRAME_VERSION >> 4) body.fail(`protocol version ${version} is not supported`)

@@ -1,6 +1,13 @@
 export { ByteReader, MalformedFrameError } from './byte-reader.js'
 export { ByteWriter } from './byte-writer.js'
 export * from './control-frames.js'
-export { beginFrame, FRAME_BYTES_MAX, FrameKind, type OpenedFrame, openFrame, U32_MAX } from './frame.js'
+export {
+  beginFrame,
+  FRAME_BYTES_MAX,
+  FrameKind,
+  type ParsedFrame,
+  parseFrameHeader,
+  U32_MAX
+} from './frame.js'
 export { FrameReader, lengthPrefix } from './frame-reader.js'
 export { computeProof, findProvenToken, type HandshakeTranscript, newNonce } from './token-proof.js'

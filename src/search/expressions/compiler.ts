@@ -9,7 +9,7 @@ import { FUNCTIONS, type QueryFunction } from './functions.js'
  * Evaluates an expression for one row. Aggregate functions keep their state in `accumulators`. Start each group with an empty array, and
  * pass that same array for all of its rows.
  */
-export type Evaluate = (cells: ColumnReader, accumulators: Accumulator[]) => Value
+export type CompiledExpression = (cells: ColumnReader, accumulators: Accumulator[]) => Value
 
 /** Compiles terms into closures; query text is never executed as code. Both compilation and evaluation can throw a `QueryError`. */
 export class Compiler {
@@ -18,7 +18,7 @@ export class Compiler {
   /** `columns` are the columns of the input rows. */
   constructor(private readonly columns: readonly string[]) {}
 
-  compile(term: Term): Evaluate {
+  compile(term: Term): CompiledExpression {
     if (term.kind === 'literal') return () => term.value
     if (term.kind === 'column') return this.#column(term.name, term.at)
     const args = term.args.map(arg => this.compile(arg))
@@ -42,7 +42,7 @@ export class Compiler {
     }
   }
 
-  #column(name: string, at: number): Evaluate {
+  #column(name: string, at: number): CompiledExpression {
     const { columns } = this
     if (columns.includes(name)) return cells => cells(name)
     const [first, ...keys] = name.split('.') as [string, ...string[]]
@@ -54,7 +54,11 @@ export class Compiler {
     return columns.includes(first) ? cells => entryOf(cells(first), keys) : () => null
   }
 
-  #aggregate(call: Call, start: () => Accumulator, input: Evaluate = () => true): Evaluate {
+  #aggregate(
+    call: Call,
+    start: () => Accumulator,
+    input: CompiledExpression = () => true
+  ): CompiledExpression {
     checkArity(call, [call.name === 'count' ? 0 : 1, 1])
     const slot = this.#accumulatorCount++
     return (cells, accumulators) => {
@@ -65,11 +69,11 @@ export class Compiler {
 }
 
 /** Returns the name of the column that a term produces. */
-export function aliasOf(term: Term): string {
+export function resultColumnName(term: Term): string {
   if (term.alias !== undefined) return term.alias
   if (term.kind === 'literal') return typeof term.value === 'string' ? term.value : 'value'
   if (term.kind === 'column') return term.name
-  if (term.name === 'metadata') return ['metaData', ...term.args.map(aliasOf)].join('.')
+  if (term.name === 'metadata') return ['metaData', ...term.args.map(resultColumnName)].join('.')
   return term.name === 'and' || term.name === 'or' ? 'value' : (FUNCTIONS.get(term.name)?.alias ?? term.name)
 }
 

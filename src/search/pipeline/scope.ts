@@ -14,7 +14,7 @@ export interface Scope {
 }
 
 /** Derives the scope from the query's leading conditions. Stops at the first stage that transforms or counts rows. */
-export function scopeOf({ stages, sinceMs }: Query, defaultLimit: number): Scope {
+export function deriveScanScope({ stages, sinceMs }: Query, defaultLimit: number): Scope {
   const all: Scope = { fromToken: 0, toToken: Number.POSITIVE_INFINITY, sinceMs }
   const newest = stages.length === 0 ? defaultLimit : soleLimit(stages)
   if (typeof newest === 'number' && sinceMs === undefined) return { ...all, newest }

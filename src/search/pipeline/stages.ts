@@ -1,6 +1,6 @@
 import { ServerError } from '../../wire/index.js'
 import { type Accumulator, AGGREGATES } from '../expressions/aggregates.js'
-import { aliasOf, Compiler, checkArity } from '../expressions/compiler.js'
+import { Compiler, checkArity, resultColumnName } from '../expressions/compiler.js'
 import type { ColumnReader } from '../expressions/event-columns.js'
 import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
@@ -146,7 +146,7 @@ function compileAll(terms: readonly Term[], columns: readonly string[]) {
 /** Returns the column names. Duplicate names get a numeric suffix, because a row is sent as a map. */
 function columnsOf(terms: readonly Term[]): string[] {
   const names = new Set<string>()
-  for (const alias of terms.map(aliasOf)) {
+  for (const alias of terms.map(resultColumnName)) {
     let name = alias
     for (let number = 2; names.has(name); number++) name = `${alias}_${number}`
     names.add(name)

@@ -5,12 +5,12 @@ import {
   FragmentType,
   fragmentChecksum
 } from './block-format.js'
-import { RECORD_SERIAL_AT } from './record-format.js'
+import { RECORD_SERIAL_OFFSET } from './record-format.js'
 
-const TYPE_AT = 6
+const TYPE_OFFSET = 6
 /** Offset of the file's serial number within a record's first fragment. Does not apply if a block boundary comes before that offset. */
-const SERIAL_AT = FRAGMENT_HEADER_BYTES + RECORD_SERIAL_AT
-const SERIAL_END = SERIAL_AT + 4
+const SERIAL_OFFSET = FRAGMENT_HEADER_BYTES + RECORD_SERIAL_OFFSET
+const SERIAL_END = SERIAL_OFFSET + 4
 const EMPTY_BLOCK = Buffer.alloc(BLOCK_BYTES)
 
 /** The result of reading at one position of a journal file. */
@@ -86,10 +86,10 @@ export class JournalBlockReader {
     // Use the fast native `indexOf`, because every crash recovery has to search through the stale records in a recycled file.
     const serial = Buffer.allocUnsafe(4)
     serial.writeUInt32BE(this.serial)
-    const found = bytes.subarray(from - start + SERIAL_AT, blockEnd).indexOf(serial)
+    const found = bytes.subarray(from - start + SERIAL_OFFSET, blockEnd).indexOf(serial)
     if (found >= 0) return from + found
     for (let at = Math.max(from - start, blockEnd - SERIAL_END + 1); at < blockEnd; at++) {
-      if (isFirst(bytes[at + TYPE_AT] ?? 0)) return at + start
+      if (isFirst(bytes[at + TYPE_OFFSET] ?? 0)) return at + start
     }
     return this.#skipEmptyBlocks(blockEnd + start)
   }
@@ -108,14 +108,14 @@ export class JournalBlockReader {
 
   #recordAt(position: number): (ReadResult & { kind: 'record' }) | undefined {
     const at = position - this.start
-    if (!isFirst(this.bytes[at + TYPE_AT] ?? 0) || !this.#mayStartRecord(position)) return undefined
+    if (!isFirst(this.bytes[at + TYPE_OFFSET] ?? 0) || !this.#mayStartRecord(position)) return undefined
     const found = this.read(position)
     return found.kind === 'record' ? found : undefined
   }
 
   /** A cheap precheck that avoids computing checksums for bytes that only look like a fragment. */
   #mayStartRecord(position: number): boolean {
-    const serialAt = position - this.start + SERIAL_AT
+    const serialAt = position - this.start + SERIAL_OFFSET
     const isShort = bytesLeftInBlock(position) < SERIAL_END
     return isShort || (serialAt + 4 <= this.bytes.length && this.bytes.readUInt32BE(serialAt) === this.serial)
   }

@@ -121,13 +121,13 @@ export class CarryForward {
    * written as an ordinary record, which release 0.3.0 can read.
    */
   async #readChunk(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Chunk> {
-    assert(group.runOf(first) !== undefined, `group ${number} pins a record that has no live entries`)
+    assert(group.findRun(first) !== undefined, `group ${number} pins a record that has no live entries`)
     const { truncations } = group
     const entries: LogEntry[] = []
     let bytes = 0
     while (bytes < bytesMax && entries.length < CHUNK_ENTRIES_MAX) {
       const from = first + entries.length
-      const run = group.runOf(from)
+      const run = group.findRun(from)
       if (run === undefined) break
       const range = { from, to: run.firstIndex + run.count - 1, bytesMax: bytesMax - bytes }
       for (const entry of await this.options.reader.read(number, group, range)) {

@@ -31,7 +31,7 @@ export class EntryReader {
     const found: LogEntry[] = []
     let bytes = 0
     for (let next = from; next <= to; ) {
-      const run = index.runOf(next)
+      const run = index.findRun(next)
       if (run === undefined) break
       // Later appends may have overwritten the last entries of this record.
       const last = Math.min(to, run.firstIndex + run.count - 1)

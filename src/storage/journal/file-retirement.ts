@@ -40,7 +40,7 @@ export class FileRetirement {
     const records: JournalRecord[] = []
     for (const [number, group] of this.groups) {
       const { lastChecksum, newestSerial, isTruncationUnwritten } = group
-      const corruption = group.isStateOlder ? undefined : group.corruption
+      const corruption = group.isStateStoreOutdated ? undefined : group.corruption
       if (lastChecksum === 0 || (newestSerial > serial && !isTruncationUnwritten)) continue
       const hardState = group.hardStateToRewrite
       if (corruption !== undefined) records.push(JournalRecord.corruption(number, corruption))

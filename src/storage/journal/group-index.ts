@@ -11,7 +11,7 @@ export class GroupIndex {
    * Whether the journal is intact but the state store is outdated or empty. The operator can still restore the right state store, so this
    * condition is not recorded in the journal and the entries are retained.
    */
-  isStateOlder = false
+  isStateStoreOutdated = false
   /** Checksum of the group's newest record, or 0 if it has none. */
   lastChecksum = 0
   /** Serial number of the file with the newest record. The hard state must be rewritten before that file is retired. */
@@ -110,12 +110,12 @@ export class GroupIndex {
   }
 
   /** Returns whether any entry up to and including this index is still live. */
-  holdsUpTo(index: number): boolean {
+  hasLiveEntriesUpTo(index: number): boolean {
     return this.#runs.size > 0 && this.firstIndex <= index
   }
 
   /** Returns the run that contains the entry, or undefined if the entry is not in the log. */
-  runOf(index: number): EntryRun | undefined {
+  findRun(index: number): EntryRun | undefined {
     return index < this.firstIndex ? undefined : this.#runs.find(index)
   }
 

@@ -3,8 +3,8 @@ import { REPLACE_ADVICE, RESTORE_ADVICE } from '../storage-errors.js'
 import { GroupIndex } from './group-index.js'
 import type { Manifest, ManifestItem } from './manifest.js'
 import {
+  decodeCopyLastIndex,
   hasEntries,
-  lastIndexAtCopy,
   type RecordHeader,
   RecordKind,
   recordBody,
@@ -53,7 +53,7 @@ export class GroupRecovery {
     if (header.kind === RecordKind.entries) group.append(firstIndex, count, terms, address)
     else {
       // The last index shows which entries must exist, even if the records that held them are lost.
-      group.append(lastIndexAtCopy(record) + 1, 0, [], address)
+      group.append(decodeCopyLastIndex(record) + 1, 0, [], address)
       group.restoreCopy(firstIndex, count, terms, address)
     }
   }
@@ -69,7 +69,7 @@ export class GroupRecovery {
   }
 
   /** Marks every group as possibly having lost a record. Called when entire writes are missing. */
-  suspectAll(): void {
+  markAllSuspect(): void {
     for (const number of this.groups.keys()) this.#suspects.add(number)
   }
 
@@ -82,8 +82,9 @@ export class GroupRecovery {
         const loss = this.#describeLoss(number, group)
         if (loss === undefined) continue
         group.corruption = corruptionMessage(number, loss, where)
-        group.isStateOlder = where === undefined && !this.#lost.has(number) && !this.#suspects.has(number)
-        if (group.isStateOlder) continue
+        group.isStateStoreOutdated =
+          where === undefined && !this.#lost.has(number) && !this.#suspects.has(number)
+        if (group.isStateStoreOutdated) continue
         corrupt.push(number)
       }
       // The group's remaining entries are unusable, and must not pin files.

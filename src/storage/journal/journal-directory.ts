@@ -13,7 +13,7 @@ const JOURNAL_FILE = /^(identity|\d{10}\.journal)$/
  * backup covers both. A node that already has the legacy default directory, `./log`, keeps using it. Throws if both directories contain a
  * journal.
  */
-export function journalDirectory(settings: Settings): string {
+export function resolveJournalDirectory(settings: Settings): string {
   const legacy = settings.string(PROPERTY)!
   if (settings.isSet(PROPERTY) || settings.isSet(INHERITED)) return legacy
   const preferred = join(settings.string('axoniq.axonserver.controldb-path')!, DEFAULT_NAME)

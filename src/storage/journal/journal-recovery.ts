@@ -115,7 +115,7 @@ export class JournalRecovery {
     const isNewWrite = !isSame(write, this.#lastWrite)
     if (header.kind === RecordKind.manifest) this.#manifest(found.bytes, path)
     // This write's manifest is lost, so the earlier records cannot be checked against it.
-    else if (isNewWrite) this.#groups.suspectAll()
+    else if (isNewWrite) this.#groups.markAllSuspect()
     this.#lastWrite = write
     if (header.kind === RecordKind.manifest) return
     if (header.kind === RecordKind.identity) {
@@ -135,7 +135,7 @@ export class JournalRecovery {
     }
     // This is the first write of the oldest file. Earlier records have been retired, so there is nothing to compare.
     if (isSame(this.#lastWrite, NO_WRITE) && this.#corruptAt === undefined) return
-    if (!isSame(manifest.previous, this.#lastWrite)) this.#groups.suspectAll()
+    if (!isSame(manifest.previous, this.#lastWrite)) this.#groups.markAllSuspect()
     this.#groups.compare(manifest)
   }
 

@@ -158,7 +158,7 @@ export class Journal implements LogStorage {
     // Wait until the entries to be erased have been dropped. Until then, carry-forward could copy them into the new file.
     const rollOverToCleanFile = async () => {
       const isPresent = index !== undefined && index === this.#groups.get(group!)
-      if (firstClean !== undefined || (isPresent && index.holdsUpTo(last))) return
+      if (firstClean !== undefined || (isPresent && index.hasLiveEntriesUpTo(last))) return
       await this.#files.eraseThrough(this.#writer.lastSerial)
       await this.#writer.rollOver()
       firstClean = this.#writer.lastSerial

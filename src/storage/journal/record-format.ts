@@ -17,7 +17,7 @@ export const RecordKind = {
 
 const HEADER_BYTES = 17
 /** Offset of the file's serial number within the record header. */
-export const RECORD_SERIAL_AT = 9
+export const RECORD_SERIAL_OFFSET = 9
 const HARD_STATE_BYTES = 18
 const ENTRIES_HEADER_BYTES = HARD_STATE_BYTES + 10
 const ENTRY_HEADER_BYTES = 11
@@ -124,7 +124,7 @@ export function encodeRecord(
   target[0] = record.kind
   target.writeUInt32BE(record.group, 1)
   target.writeUInt32BE(previous, 5)
-  target.writeUInt32BE(write.serial, RECORD_SERIAL_AT)
+  target.writeUInt32BE(write.serial, RECORD_SERIAL_OFFSET)
   target.writeUInt32BE(write.offset, 13)
   if (hasEntries(record.kind)) encodeEntries(target, record, lastIndex)
   if (record.kind !== RecordKind.entries) record.body.copy(target, record.bytes - record.body.length)
@@ -137,7 +137,7 @@ export function hasEntries(kind: number): boolean {
 }
 
 /** Returns the last index that the log had when this `copy` record was written. */
-export function lastIndexAtCopy(record: Buffer): number {
+export function decodeCopyLastIndex(record: Buffer): number {
   return record.readUIntBE(record.length - INDEX_BYTES, INDEX_BYTES)
 }
 
@@ -148,7 +148,7 @@ export function decodeHeader(record: Buffer): RecordHeader | undefined {
     kind: record.readUInt8(0),
     group: record.readUInt32BE(1),
     previous: record.readUInt32BE(5),
-    write: { serial: record.readUInt32BE(RECORD_SERIAL_AT), offset: record.readUInt32BE(13) }
+    write: { serial: record.readUInt32BE(RECORD_SERIAL_OFFSET), offset: record.readUInt32BE(13) }
   }
 }
 

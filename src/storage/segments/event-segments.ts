@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import type { StorageIoError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './format/block-index.js'
-import { ChecksumChain } from './format/checksums.js'
+import { RunningChecksum } from './format/checksums.js'
 import { FRAME_HEADER_BYTES, readU32 } from './format/event-frames.js'
 import { RECORD_HEADER_BYTES, RecordHeaderEncoder } from './format/record-header.js'
 import type { SegmentExtent } from './format/segment-extent.js'
@@ -11,13 +11,13 @@ import { SegmentVersions } from './lifecycle/segment-versions.js'
 import { BlockReader } from './read/block-reader.js'
 import { EventCursor, type EventSource } from './read/event-cursor.js'
 import { IndexedReader } from './read/indexed-reader.js'
-import { scanSealed } from './read/segment-scan.js'
+import { scanSealedSegment } from './read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions, SegmentRecovery } from './recovery/segment-recovery.js'
 import { SegmentIntegrity } from './repair/segment-integrity.js'
 import { VirtualSegments } from './repair/virtual-segments.js'
 import type { Segment } from './segment.js'
 import { SegmentList } from './segment-list.js'
-import { summaryOf } from './segment-summary.js'
+import { summarizeSegment } from './segment-summary.js'
 import type {
   OffloadedReader,
   RecordLocation,
@@ -65,7 +65,7 @@ export class EventSegments {
   readonly #source: EventSource
   readonly #points: IndexedReader
   readonly #headers = new RecordHeaderEncoder()
-  readonly #frameHeaders = new ChecksumChain()
+  readonly #frameHeaders = new RunningChecksum()
   readonly #shrinkTail = () => this.#tail.shrink(this.#readableToken)
   /** Events before this token can be read from the files. */
   #readableToken = 0
@@ -186,7 +186,7 @@ export class EventSegments {
   segmentOf(
     token: number
   ): Readonly<Pick<Segment, 'firstToken' | 'nextToken' | 'fileLength' | 'version' | 'sealed'>> {
-    return this.#list.ofToken(token)
+    return this.#list.segmentForToken(token)
   }
 
   /** Appends the next transaction and returns its location. Readers see it immediately, and the next flush writes it to the file. */
@@ -233,7 +233,7 @@ export class EventSegments {
 
   /** Returns a summary of each segment in token order, including the active one. Omits sealed segments whose footer is corrupt. */
   summaries(): SegmentSummary[] {
-    return this.#list.all.flatMap(segment => summaryOf(segment) ?? [])
+    return this.#list.all.flatMap(segment => summarizeSegment(segment) ?? [])
   }
 
   /** Makes everything up to at least this position durable. Rejects with `StorageFullError` (retryable) or `StorageIoError` (permanent). */
@@ -275,7 +275,7 @@ export class EventSegments {
     const found = this.#find(segment)
     assert(found.sealed, 'only a sealed segment can be scanned')
     if (found.written < found.fileLength) await this.flush()
-    await scanSealed(found, this.#blocks, visit)
+    await scanSealedSegment(found, this.#blocks, visit)
   }
 
   /** Aborts the reads that are waiting for another node, so that they do not delay closing the segments. */

@@ -12,7 +12,7 @@ import { ByteWindow, walkRecords } from './repair/record-walk.js'
 import { rebuildSegment, repairOfflineFile } from './repair/segment-repair.js'
 import { parseSegmentFileName, segmentPath } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
-import { exactReader, summaryInTrailer, verifySegment } from './segment-summary.js'
+import { createExactReader, decodeTrailerSummary, verifySegment } from './segment-summary.js'
 import type {
   ManifestEntry,
   QuarantineFile,
@@ -118,7 +118,7 @@ export class OfflineSegments {
   async lastStamp(summaries: readonly OfflineSegment[]): Promise<TransactionStamp | undefined> {
     const summary = summaries.findLast(({ dataLength }) => dataLength > 0)
     if (summary === undefined || summary.isDropped) return undefined
-    return findStamp(summary.nextToken - 1, visit => this.scan(summary, visit))
+    return findTransactionStamp(summary.nextToken - 1, visit => this.scan(summary, visit))
   }
 
   async #verifyStub(expected: OfflineSegment): Promise<void> {
@@ -141,7 +141,7 @@ export class OfflineSegments {
   scan({ segment, dataLength }: SegmentSummary, visit: RecordVisitor) {
     return this.#withFile(segment, file =>
       scanRecords(
-        { path: file.path, firstToken: segment, length: dataLength, read: exactReader(file) },
+        { path: file.path, firstToken: segment, length: dataLength, read: createExactReader(file) },
         visit
       )
     )
@@ -163,7 +163,7 @@ export class OfflineSegments {
 }
 
 /** Returns the stamp of the transaction that contains the token. `scan` must visit the records of the token's segment. */
-export async function findStamp(
+export async function findTransactionStamp(
   token: number,
   scan: (visit: (record: TransactionRecord) => void) => Promise<unknown>
 ): Promise<TransactionStamp | undefined> {
@@ -175,7 +175,7 @@ export async function findStamp(
 }
 
 /** Returns the stamp of the transaction that contains the token, or undefined if its record header is corrupt. Does not verify events. */
-export async function readStampFromHeader(
+export async function readTransactionStamp(
   source: RecordSource,
   { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number },
   token: number
@@ -194,7 +194,7 @@ export async function readStampFromHeader(
 async function readSummary(file: OpenFile): Promise<OfflineSegment | undefined> {
   const fileLength = await file.size()
   const bytes = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, fileLength))
-  await exactReader(file)(bytes, fileLength - bytes.length)
+  await createExactReader(file)(bytes, fileLength - bytes.length)
   const stub = decodeStub(bytes)
-  return stub === undefined ? summaryInTrailer(bytes, fileLength) : { ...stub, isDropped: true }
+  return stub === undefined ? decodeTrailerSummary(bytes, fileLength) : { ...stub, isDropped: true }
 }

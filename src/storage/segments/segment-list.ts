@@ -59,7 +59,7 @@ export class SegmentList {
   }
 
   /** Returns the segment that contains this token, or would contain it. Throws EventDeletedError if that segment has been removed. */
-  ofToken(token: number): Segment {
+  segmentForToken(token: number): Segment {
     if (token < this.deletedBefore && token < this.#segments[0]!.firstToken)
       throw new EventDeletedError(token, this.firstToken)
     let low = 0
@@ -74,7 +74,7 @@ export class SegmentList {
 
   /** Returns the segment that starts with this token, if there is one. */
   find(firstToken: number): Segment | undefined {
-    const segment = this.ofToken(Math.max(firstToken, this.#segments[0]!.firstToken))
+    const segment = this.segmentForToken(Math.max(firstToken, this.#segments[0]!.firstToken))
     return segment.firstToken === firstToken ? segment : undefined
   }
 }

@@ -7,7 +7,7 @@ import { corruptSegmentError } from './segment-errors.js'
 import type { SegmentSummary } from './types.js'
 
 /** Returns the summary of a segment. Returns undefined if a corrupt footer has left the expected content unknown. */
-export function summaryOf(segment: Segment): SegmentSummary | undefined {
+export function summarizeSegment(segment: Segment): SegmentSummary | undefined {
   const { firstToken, nextToken, dataLength, fileLength, recordsCrc, version } = segment
   if (recordsCrc === undefined) return undefined
   return {
@@ -63,7 +63,7 @@ export async function verifySegment(
 
 async function hasValidFooter(file: OpenFile, expected: SegmentSummary): Promise<boolean> {
   const bytes = Buffer.allocUnsafe(expected.fileLength - expected.dataLength)
-  await exactReader(file)(bytes, expected.dataLength)
+  await createExactReader(file)(bytes, expected.dataLength)
   return isFooterOf(bytes, expected)
 }
 
@@ -72,14 +72,14 @@ export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
   const trailer = decodeTrailer(bytes, expected.fileLength)
   return (
     trailer !== undefined &&
-    isSameSegment(summaryInTrailer(bytes, expected.fileLength)!, expected) &&
+    isSameSegment(decodeTrailerSummary(bytes, expected.fileLength)!, expected) &&
     (trailer.version === 0 || decodeShifts(bytes) !== undefined) &&
     decodeFooterIndex(bytes, trailer) !== undefined
   )
 }
 
 /** Returns the summary stored in a file's trailer, or undefined if there is no valid trailer. `bytes` are the last bytes of the file. */
-export function summaryInTrailer(bytes: Buffer, fileLength: number): SegmentSummary | undefined {
+export function decodeTrailerSummary(bytes: Buffer, fileLength: number): SegmentSummary | undefined {
   const trailer = decodeTrailer(bytes, fileLength)
   if (trailer === undefined) return undefined
   const { firstToken: segment, nextToken, dataLength, recordsCrc, version } = trailer
@@ -94,13 +94,13 @@ export function scanFile(
 ): Promise<ScanResult> {
   const read = async (target: Buffer, position: number) => {
     await beforeRead?.()
-    await exactReader(file)(target, position)
+    await createExactReader(file)(target, position)
   }
   return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, visit)
 }
 
 /** Returns a read function that fills its target completely, or throws StorageCorruptionError if the file is too short. */
-export function exactReader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
+export function createExactReader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
   return async (target, position) => {
     const count = await file.read(target, position)
     if (count < target.length) throw corruptSegmentError(file.path, position + count, 'the file is truncated')

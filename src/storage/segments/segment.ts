@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
 import { StorageCorruptionError } from '../storage-errors.js'
 import { BLOCK_ENTRY_BYTES, BlockIndex } from './format/block-index.js'
-import { ChecksumChain } from './format/checksums.js'
-import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './format/record-header.js'
+import { RunningChecksum } from './format/checksums.js'
+import { RECORD_CHECKSUMS_OFFSET, RECORD_HEADER_BYTES } from './format/record-header.js'
 import { EXTENT_BYTES, type SegmentExtent } from './format/segment-extent.js'
 import type { Corruption, SegmentDirectory, SegmentSummary, TransactionRecord } from './types.js'
 
@@ -49,14 +49,14 @@ export class Segment {
   /** The block index, or undefined if it must be loaded from the fsynced footer. */
   index: BlockIndex | undefined
   /** Data from this offset onward was written or scanned by this process, so it is probably in the page cache. */
-  recentFrom = Number.POSITIVE_INFINITY
+  cachedFromOffset = Number.POSITIVE_INFINITY
   /** Whether reads are no longer allowed. */
   closed = false
   /** The file handle for writing, which stays open until the segment is sealed and fsynced. */
   writer: OpenFile | undefined
   /** Number of bytes that have been written to the file. */
   written = 0
-  readonly chain = new ChecksumChain()
+  readonly chain = new RunningChecksum()
   /** The checksum over all record headers, for a segment that was loaded from disk as sealed. Undefined if its footer is corrupt. */
   footerCrc: number | undefined
   /** First token of the current extent. The next record belongs to it, unless that record starts a new extent. */
@@ -96,7 +96,7 @@ export class Segment {
   add(record: TransactionRecord, header: Buffer, headerAt: number): void {
     if (this.dataLength - (this.extents.at(-1)?.length ?? 0) >= this.extentBytes) this.#completeExtent()
     this.index!.addRecord(this.dataLength, record)
-    this.chain.add(header, headerAt + RECORD_CHECKSUMS_AT)
+    this.chain.add(header, headerAt + RECORD_CHECKSUMS_OFFSET)
     this.dataLength += RECORD_HEADER_BYTES + record.events.length
     this.fileLength = this.dataLength
     this.nextToken = record.firstToken + record.count
@@ -104,7 +104,7 @@ export class Segment {
   }
 
   /** Initializes the state from the summary of a sealed segment on disk. */
-  adopt({ nextToken, dataLength, fileLength, recordsCrc, version = 0 }: SegmentSummary): void {
+  initFromSummary({ nextToken, dataLength, fileLength, recordsCrc, version = 0 }: SegmentSummary): void {
     this.nextToken = nextToken
     this.dataLength = dataLength
     this.footerCrc = recordsCrc

@@ -80,7 +80,7 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   /** Crashes the process at the `count`-th modifying operation from now. That operation and all later ones fail. */
-  stopAfter(count: number): void {
+  crashAfter(count: number): void {
     this.#stopAt = this.#operations + count
   }
 

@@ -26,7 +26,7 @@ export interface Identity {
 }
 
 /** A long-running call that must be terminated if the caller's authorization is revoked. */
-export interface HeldCall {
+export interface RevocableCall {
   readonly identity: Identity
   readonly operation: Operation
   /** The context of the call, or undefined if the call spans several contexts. */
@@ -53,7 +53,7 @@ export interface AccessGate {
   /** Returns the caller's roles as `ROLE@context`, for display only. If this method is not implemented, `identity.roles` is shown. */
   rolesOf?(identity: Identity): readonly string[]
   /** Watches a long-running call and terminates it if its authorization is revoked. Call the returned function when the call ends. */
-  hold(call: HeldCall): () => void
+  hold(call: RevocableCall): () => void
 }
 
 export const AccessGate = token<AccessGate>('wire/AccessGate@1')

@@ -1,8 +1,8 @@
-import type { EndReason } from './counters.js'
+import type { ConnectionCloseReason } from './counters.js'
 import { FloodGuard } from './flood-guard.js'
 import { type Frame, FrameReader } from './frame-reader.js'
 import { type BufferPool, type ByteSink, FrameWriter } from './frame-writer.js'
-import { Liveness, type LivenessOptions } from './liveness.js'
+import { KeepaliveMonitor, type LivenessOptions } from './keepalive-monitor.js'
 import type { MemoryConsumer } from './memory-budget.js'
 import {
   ConnectionError,
@@ -41,7 +41,7 @@ export class Http2Connection implements MemoryConsumer {
   readonly #output: FrameWriter
   readonly #streams: StreamManager
   readonly #floodGuard: FloodGuard
-  readonly #liveness: Liveness
+  readonly #liveness: KeepaliveMonitor
   #isClosed = false
   #isDraining = false
   /** The tasks waiting for the latest `afterRoundTrip` PING. `#pingQueuedAt` is the value of `#output.writes` when it was queued. */
@@ -59,7 +59,7 @@ export class Http2Connection implements MemoryConsumer {
     this.scheduler = new SendScheduler(this.#output, limits.unsentBytesMax, limits.streamBufferBytes)
     this.#floodGuard = new FloodGuard(nowMs)
     this.#streams = new StreamManager(handler, options, this.scheduler, this.#floodGuard)
-    this.#liveness = new Liveness(options, nowMs())
+    this.#liveness = new KeepaliveMonitor(options, nowMs())
     options.memory.consumers.add(this)
     writeSettings(this.#output, limits)
     this.#output.uint32Frame(FrameType.WINDOW_UPDATE, 0, limits.connectionWindowBytes - INITIAL_WINDOW_BYTES)
@@ -104,13 +104,13 @@ export class Http2Connection implements MemoryConsumer {
   }
 
   /** Reports that the sink has completed its oldest pending write. */
-  sent(): void {
+  onWriteComplete(): void {
     this.#output.sent()
     if (!this.#isClosed) this.scheduler.run()
   }
 
   /** Reports that the socket has closed. All open streams are aborted. */
-  lost(): void {
+  onSocketClosed(): void {
     this.options.memory.consumers.delete(this)
     this.#isClosed = true
     this.#streams.end()
@@ -183,7 +183,7 @@ export class Http2Connection implements MemoryConsumer {
     if (type === FrameType.SETTINGS) this.#onSettings(frame)
     else if (type === FrameType.PING) {
       if (to - from !== 8) throw frameSizeError(frame)
-      if (flags & Flag.ACK) this.#liveness.pong()
+      if (flags & Flag.ACK) this.#liveness.onPingAck()
       else this.#pong(frame)
     }
     if (type !== FrameType.SETTINGS) this.#floodGuard.charge('idleFrames')
@@ -261,7 +261,7 @@ export class Http2Connection implements MemoryConsumer {
   }
 
   /** Closes the connection and counts the `reason` in the metrics. A graceful shutdown has no `reason` and is not counted. */
-  #close(reason?: EndReason): void {
+  #close(reason?: ConnectionCloseReason): void {
     if (reason !== undefined) this.options.counters.ended[reason]++
     this.#isClosed = true
     this.#streams.end()

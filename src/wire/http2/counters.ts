@@ -9,14 +9,21 @@ import type { FloodKind } from './limits.js'
  * - `silence`: the client did not acknowledge a keepalive PING.
  * - `memory`: the connection was the largest consumer when the memory budget was exhausted.
  */
-export type EndReason = FloodKind | 'protocol' | 'headers' | 'unread' | 'greeting' | 'silence' | 'memory'
+export type ConnectionCloseReason =
+  | FloodKind
+  | 'protocol'
+  | 'headers'
+  | 'unread'
+  | 'greeting'
+  | 'silence'
+  | 'memory'
 
 /** Why a request was rejected. The values are metric labels. */
 export type RefusalReason = 'tooMany' | 'memory' | 'malformed' | 'headers'
 
 /** Metric counters shared by all connections of a server. */
 export class Http2Counters {
-  readonly ended: Record<EndReason, number> = {
+  readonly ended: Record<ConnectionCloseReason, number> = {
     resets: 0,
     settings: 0,
     idleFrames: 0,

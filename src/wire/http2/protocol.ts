@@ -1,4 +1,4 @@
-import type { EndReason } from './counters.js'
+import type { ConnectionCloseReason } from './counters.js'
 
 /** The client connection preface (RFC 9113 §3.4). */
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
@@ -59,7 +59,7 @@ export class ConnectionError extends Error {
   constructor(
     readonly code: ErrorCode,
     message: string,
-    readonly reason: EndReason = 'protocol'
+    readonly reason: ConnectionCloseReason = 'protocol'
   ) {
     super(message)
   }

@@ -4,7 +4,7 @@ import { EncoderTable } from './hpack/encoder-table.js'
 import { FRAME_BYTES_MAX, FrameType, INITIAL_WINDOW_BYTES } from './protocol.js'
 
 /** A stream with frames to send. */
-export interface Sender {
+export interface SchedulableStream {
   /** Bytes of queued data, which is subject to flow control. */
   readonly queuedBytes: number
   /** Sends one frame. Returns false if nothing is left to send or the flow-control window is exhausted. */
@@ -19,9 +19,9 @@ export class SendScheduler {
   streamWindowBytes = INITIAL_WINDOW_BYTES
   readonly table = new EncoderTable()
   /** Streams that have data to send. */
-  readonly #waiting = new Set<Sender>()
+  readonly #waiting = new Set<SchedulableStream>()
   /** Streams that have sent all data and only need to end their response. Ending a response is not subject to flow control. */
-  readonly #ending = new Set<Sender>()
+  readonly #ending = new Set<SchedulableStream>()
   #isRunning = false
 
   constructor(
@@ -37,13 +37,13 @@ export class SendScheduler {
     return this.output.unsentBytes >= this.unsentBytesMax
   }
 
-  enqueue(sender: Sender): void {
+  enqueue(sender: SchedulableStream): void {
     if (sender.queuedBytes > 0) this.#waiting.add(sender)
     else this.#ending.add(sender)
     this.run()
   }
 
-  remove(sender: Sender): void {
+  remove(sender: SchedulableStream): void {
     this.#waiting.delete(sender)
     this.#ending.delete(sender)
   }

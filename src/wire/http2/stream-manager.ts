@@ -7,7 +7,7 @@ import type { MemoryBudget } from './memory-budget.js'
 import { ConnectionError, ErrorCode, Flag, FrameType, protocolError } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import type { RequestHead } from './request-head.js'
-import { type DecodedHeaders, RequestReader } from './request-reader.js'
+import { type DecodedHeaders, RequestHeaderDecoder } from './request-header-decoder.js'
 import type { SendScheduler } from './send-scheduler.js'
 import { Http2Stream, type StreamOwner } from './stream.js'
 
@@ -43,7 +43,7 @@ export class StreamManager implements StreamOwner {
   /** Number of closed streams whose handlers are still running. */
   #abandoned = 0
   readonly #blocks: HeaderBlockAssembler
-  readonly #reader: RequestReader
+  readonly #reader: RequestHeaderDecoder
   readonly #ended: number[] = []
   #endedCount = 0
   #from = 0
@@ -58,7 +58,7 @@ export class StreamManager implements StreamOwner {
     const { limits } = options
     this.#received = new ReceiveWindow(limits.connectionWindowBytes)
     this.#blocks = new HeaderBlockAssembler(limits.headerBytesMax)
-    this.#reader = new RequestReader(limits)
+    this.#reader = new RequestHeaderDecoder(limits)
   }
 
   /** Whether a header block is incomplete, in which case only a CONTINUATION frame may follow. */
@@ -151,7 +151,7 @@ export class StreamManager implements StreamOwner {
     for (const stream of this.streams.values()) stream.abort()
   }
 
-  closed(stream: Http2Stream): void {
+  onStreamClosed(stream: Http2Stream): void {
     this.streams.delete(stream.id)
     this.#heldBytes -= stream.heldBytes
     this.memoryBytes -= stream.memoryBytes
@@ -160,7 +160,7 @@ export class StreamManager implements StreamOwner {
     if (stream.heldBytes > 0) this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
   }
 
-  queued(stream: Http2Stream, changeBytes: number): boolean {
+  onMemoryChange(stream: Http2Stream, changeBytes: number): boolean {
     const { memory } = this.options
     stream.memoryBytes += changeBytes
     this.memoryBytes += changeBytes
@@ -168,7 +168,7 @@ export class StreamManager implements StreamOwner {
     return !memory.isExhausted(this.memoryBytes)
   }
 
-  held(stream: Http2Stream, changeBytes: number): void {
+  onHeldBytesChange(stream: Http2Stream, changeBytes: number): void {
     this.#heldBytes += changeBytes
     if (changeBytes > 0) return
     if (!stream.hasEnded) this.#sendWindowUpdate(stream.id, stream.received, stream.heldBytes)
@@ -179,7 +179,7 @@ export class StreamManager implements StreamOwner {
     this.scheduler.output.uint32Frame(FrameType.RST_STREAM, streamId, code)
   }
 
-  abandoned(change: 1 | -1): void {
+  onAbandonedChange(change: 1 | -1): void {
     this.#abandoned += change
   }
 

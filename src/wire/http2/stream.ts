@@ -2,7 +2,7 @@ import type { FieldBlock } from './hpack/encoder-table.js'
 import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, WINDOW_BYTES_MAX } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import { SendQueue } from './send-queue.js'
-import { copyBytes, type Sender, type SendScheduler } from './send-scheduler.js'
+import { copyBytes, type SchedulableStream, type SendScheduler } from './send-scheduler.js'
 
 /** Receives what a client sends on one stream. No data follows `onEnd`, and nothing at all follows `onAbort`. */
 export interface StreamListener {
@@ -23,20 +23,20 @@ export interface StreamListener {
 export interface StreamOwner {
   readonly scheduler: SendScheduler
   /** Called when the stream has closed on both sides or was reset. */
-  closed(stream: Http2Stream): void
+  onStreamClosed(stream: Http2Stream): void
   /** Reports a change in the stream's memory use. Returns false if the memory budget is exhausted and the writer must wait. */
-  queued(stream: Http2Stream, changeBytes: number): boolean
+  onMemoryChange(stream: Http2Stream, changeBytes: number): boolean
   /** Reports a change in the number of received bytes that are buffered for a paused listener. */
-  held(stream: Http2Stream, changeBytes: number): void
+  onHeldBytesChange(stream: Http2Stream, changeBytes: number): void
   reset(streamId: number, code: ErrorCode): void
   /** Reports a change in the number of closed streams whose handlers are still running. */
-  abandoned(change: 1 | -1): void
+  onAbandonedChange(change: 1 | -1): void
 }
 
 const END_OF_DATA = Buffer.alloc(0)
 
 /** One HTTP/2 stream: a request and its response (RFC 9113 §5.1). */
-export class Http2Stream implements Sender {
+export class Http2Stream implements SchedulableStream {
   listener: StreamListener | undefined
   /** Whether the client has finished sending. */
   hasEnded = false
@@ -99,7 +99,7 @@ export class Http2Stream implements Sender {
     this.#queue ??= new SendQueue()
     this.#queue.add(head)
     this.#queue.add(body)
-    const hasCapacity = this.owner.queued(this, length)
+    const hasCapacity = this.owner.onMemoryChange(this, length)
     scheduler.enqueue(this)
     // Once a write has returned false, every write returns false until `onDrain`, even if space frees up in the meantime.
     this.#isDrainAwaited ||=
@@ -120,7 +120,7 @@ export class Http2Stream implements Sender {
 
   /** Charges memory that the listener retains to the budget. The charge is released when the stream closes. */
   occupy(bytes: number): void {
-    if (!this.isClosed) this.owner.queued(this, bytes)
+    if (!this.isClosed) this.owner.onMemoryChange(this, bytes)
   }
 
   /** Sets the number of received bytes that are buffered for a paused listener. They are withheld from the client's window. */
@@ -128,7 +128,7 @@ export class Http2Stream implements Sender {
     if (bytes === this.heldBytes || this.isClosed) return
     const change = bytes - this.heldBytes
     this.heldBytes = bytes
-    this.owner.held(this, change)
+    this.owner.onHeldBytesChange(this, change)
   }
 
   /** Closes the stream and notifies the listener, because the client or the connection ended it prematurely. */
@@ -141,14 +141,14 @@ export class Http2Stream implements Sender {
   /** Marks this closed stream as having a handler that is still running. It counts toward the concurrency limit until `release`. */
   abandon(): void {
     this.#isAbandoned = true
-    this.owner.abandoned(1)
+    this.owner.onAbandonedChange(1)
   }
 
   /** Reports that the handler of an abandoned stream has finished. */
   release(): void {
     if (!this.#isAbandoned) return
     this.#isAbandoned = false
-    this.owner.abandoned(-1)
+    this.owner.onAbandonedChange(-1)
   }
 
   /** Adjusts the send window by `bytes`. Returns false if the window now exceeds the maximum. */
@@ -169,7 +169,7 @@ export class Http2Stream implements Sender {
       if (length <= 0) return false
       const at = this.#beginData(length)
       queue.take(scheduler.output.bytes, at, length)
-      this.owner.queued(this, -length)
+      this.owner.onMemoryChange(this, -length)
       this.#notifyDrain(queue)
       if (queue.bytes > 0) return true
     }
@@ -213,6 +213,6 @@ export class Http2Stream implements Sender {
     this.isClosed = true
     this.#queue = undefined
     this.#scheduler.remove(this)
-    this.owner.closed(this)
+    this.owner.onStreamClosed(this)
   }
 }

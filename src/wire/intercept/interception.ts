@@ -19,13 +19,13 @@ import {
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
 
 /** Runs the interceptors and returns the possibly modified message. Throws a `ServerError` if an interceptor rejects it or fails. */
-export type Intercept = (message: Buffer, origin: MessageOrigin) => Buffer
+export type InterceptorChain = (message: Buffer, origin: MessageOrigin) => Buffer
 
 /**
  * The interceptor chains that services must run on client messages. A chain is undefined if no interceptor handles that kind of message, so
  * that the common case costs nothing: `interception.event?.(event, call) ?? event`.
  */
-export type Interception = {
+export type InterceptorChains = {
   readonly [Kind in
     | 'event'
     | 'snapshot'
@@ -33,7 +33,7 @@ export type Interception = {
     | 'dcbSnapshot'
     | 'command'
     | 'query'
-    | 'subscriptionRequest']?: Intercept | undefined
+    | 'subscriptionRequest']?: InterceptorChain | undefined
 }
 
 export interface InterceptionOptions {
@@ -76,7 +76,7 @@ const ENVELOPE_BYTES = 256
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
 /** Builds the interceptor chains from the interceptors of all plugins. */
-export function createInterception(services: Services, settings: Settings): Interception {
+export function createInterceptorChains(services: Services, settings: Settings): InterceptorChains {
   return chainInterceptors(services.all(Interceptor), {
     messageBytesMax: messageBytesMax(settings),
     clock: services.get(Clock),
@@ -88,7 +88,7 @@ export function createInterception(services: Services, settings: Settings): Inte
 export function chainInterceptors(
   interceptors: readonly Interceptor[],
   options: InterceptionOptions
-): Interception {
+): InterceptorChains {
   interceptors.forEach(requireHook)
   const chainFor = <Head>(
     kind: MessageKind<Head>,
@@ -120,7 +120,7 @@ function requireHook({ name, event, snapshot, command, query }: Interceptor): vo
 
 type Hook<Head> = (message: InterceptedMessage<Head>) => unknown
 
-function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): Intercept {
+function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): InterceptorChain {
   return (bytes, origin) => {
     const message = new EditableMessage(kind, bytes, origin)
     for (const step of steps) step(message)
@@ -167,7 +167,7 @@ function requireSynchronous(result: unknown): void {
 }
 
 /** Intercepts the query in a `SubscriptionQueryRequest`. The request is re-encoded so that it cannot smuggle in a second query. */
-function inSubscriptionRequest(intercept: Intercept): Intercept {
+function inSubscriptionRequest(intercept: InterceptorChain): InterceptorChain {
   const { instructionId, subscribe, getInitialResult, queryRequest } = SUBSCRIPTION_FIELDS
   return (request, origin) => {
     const { field, start, end } = scanEnvelope(request, instructionId)

@@ -22,7 +22,7 @@ function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeState> = {}
     last,
     peers: [{ id: 2, node: 'b', isActive: true, isLearner: true, ...inStep, ...peer }],
     waitsFor: 'something',
-    needed: [],
+    lastCopyHolders: [],
     oldEventsHeld: 0,
     proposalFailure: undefined,
     ...rest
@@ -55,9 +55,13 @@ const CASES: Record<string, [at: (second: number) => PendingChangeState, second?
       /keeps failing: no quorum/
     ],
     'old events that are being fetched': [
-      s => facts({}, { needed: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
+      s => facts({}, { lastCopyHolders: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
     ],
-    'old events that no member fetches': [() => facts({}, { needed: [NEWCOMER] }), 300, /no progress/]
+    'old events that no member fetches': [
+      () => facts({}, { lastCopyHolders: [NEWCOMER] }),
+      300,
+      /no progress/
+    ]
   }
 
 for (const [name, [at, second, reason]] of Object.entries(CASES)) {

@@ -2,8 +2,8 @@ import t from 'tap'
 import {
   type LeaderView,
   type MembershipStep,
-  nextStep,
-  nextStepRetaining
+  nextMembershipStep,
+  nextMembershipStepRetaining
 } from '../../../src/cluster/membership/next-step.js'
 import type { GroupRole, Member, MemberChange } from '../../../src/consensus/index.js'
 
@@ -241,7 +241,7 @@ const TABLE: readonly [claim: string, desired: Member[], LeaderView, MembershipS
 
 for (const [claim, desired, given, expected] of TABLE) {
   t.test(claim, async t => {
-    const step = nextStep(desired, given)
+    const step = nextMembershipStep(desired, given)
     if (expected === 'wait') t.equal(step.kind, 'wait')
     else t.same(step, expected)
   })
@@ -251,7 +251,7 @@ t.test('no change starts while a joint configuration is in effect', async t => {
   const given = facts([member(1)])
   const conf = { ...given.membership.conf, outgoing: [1, 2] }
   t.equal(
-    nextStep([member(1), member(2)], { ...given, membership: { ...given.membership, conf } }).kind,
+    nextMembershipStep([member(1), member(2)], { ...given, membership: { ...given.membership, conf } }).kind,
     'wait'
   )
 })
@@ -282,7 +282,7 @@ t.test('every desired membership is reachable from every other one', async t => 
 function settle(start: readonly Member[], desired: readonly Member[]): number {
   let members = start
   for (let steps = 0; steps <= 20; steps++) {
-    const step = nextStep(desired, facts(members))
+    const step = nextMembershipStep(desired, facts(members))
     if (step.kind === 'settled') return steps
     if (step.kind === 'wait') return 21
     for (const taken of step.changes) members = applyChange(members, taken)
@@ -300,7 +300,7 @@ t.test(
   'the second of two primaries also stays while the first, which will be rebuilt, still holds needed old events',
   async t => {
     const desired = [member(3, P, 'n1'), member(2, 'SECONDARY')]
-    t.same(nextStepRetaining([member(1)], desired, facts([member(1), member(2)])), {
+    t.same(nextMembershipStepRetaining([member(1)], desired, facts([member(1), member(2)])), {
       kind: 'wait',
       for: 'other members to fetch the old events of n1'
     })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
-import { StorageFullError, writeSynced } from '../../../src/storage/index.js'
+import { StorageFullError, writeFileAndSync } from '../../../src/storage/index.js'
 import type { MemoryDisk, MemoryNode } from '../memory/memory-node.js'
 import { checkpointed, createNodes, join, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
@@ -48,7 +48,7 @@ t.test('files from another cluster that a deletion has spared are still spared a
   const { disk } = a
   for (const path of other.disk.fs.paths.filter(path => path.startsWith('/events/orders/'))) {
     await disk.fs.remove(path)
-    await writeSynced(disk.fs, path, [other.disk.fs.contentOf(path)])
+    await writeFileAndSync(disk.fs, path, [other.disk.fs.contentOf(path)])
   }
   await disk.fs.syncDirectory('/events/orders')
 

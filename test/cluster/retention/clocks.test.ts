@@ -1,5 +1,5 @@
 import t from 'tap'
-import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
+import { DELETES_LAST_COPY_PROPERTY, RETENTION_TIME_PROPERTY } from '../../../src/cluster/index.js'
 import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, DAY_MS, DELETING, HOUR_MS, TieredNodes } from './tiered-nodes.js'
 
@@ -86,7 +86,7 @@ t.test('a shortened retention time can be reverted for an hour', async t => {
   await tiered.admin.updateContext(CONTEXT, DELETING)
   await tiered.untilMarked(5)
   await pass(tiered, 20 * DAY_MS)
-  await tiered.admin.updateContext(CONTEXT, { [RETENTION_TIME]: '90m' })
+  await tiered.admin.updateContext(CONTEXT, { [RETENTION_TIME_PROPERTY]: '90m' })
   await tiered.untilRounds(2)
   await pass(tiered, HOUR_MS / 2)
   t.equal(tiered.store('a').firstToken(), 0)
@@ -100,12 +100,12 @@ t.test(
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
     const { admin } = tiered
     const refusal = { code: 'AXONIQ-2311', message: /Nothing was changed.*with a unit, not "90"/ }
-    const bare = { ...DELETING, [RETENTION_TIME]: '90' }
+    const bare = { ...DELETING, [RETENTION_TIME_PROPERTY]: '90' }
     await t.rejects(admin.createContext({ context: 'other', metaData: bare }), refusal)
-    await admin.updateContext(CONTEXT, { [RETENTION_TIME]: '90' })
-    await t.rejects(admin.updateContext(CONTEXT, { [DELETES_LAST_COPY]: 'true' }), refusal)
+    await admin.updateContext(CONTEXT, { [RETENTION_TIME_PROPERTY]: '90' })
+    await t.rejects(admin.updateContext(CONTEXT, { [DELETES_LAST_COPY_PROPERTY]: 'true' }), refusal)
     await admin.updateContext(CONTEXT, DELETING)
-    await t.rejects(admin.updateContext(CONTEXT, { [RETENTION_TIME]: '90' }), refusal)
+    await t.rejects(admin.updateContext(CONTEXT, { [RETENTION_TIME_PROPERTY]: '90' }), refusal)
     await tiered.fill(15)
     // Store the value as an earlier release would have, without validation.
     await tiered.nodes
@@ -116,7 +116,7 @@ t.test(
     await admin.removeMember(CONTEXT, 's')
     await until('the status reports the reason', () => /with a unit, not "90"/.test(suspension(tiered)))
     await tiered.untilFiles({ a: 'EE', s: '' })
-    await admin.updateContext(CONTEXT, { [RETENTION_TIME]: '90ms' })
+    await admin.updateContext(CONTEXT, { [RETENTION_TIME_PROPERTY]: '90ms' })
     await tiered.untilFiles({ a: '' })
   }
 )

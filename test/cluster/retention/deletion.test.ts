@@ -1,5 +1,5 @@
 import t from 'tap'
-import { DELETED_EVENTS, RETENTION_TIME } from '../../../src/cluster/index.js'
+import { DELETED_EVENTS_PROPERTY, RETENTION_TIME_PROPERTY } from '../../../src/cluster/index.js'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -50,7 +50,10 @@ t.test('nothing is deleted until all members support it, and files pinned by a b
   const store = tiered.store('a')
   const { featureVersion: rules } = store.state
   await tiered.fill(35)
-  await t.rejects(tiered.admin.updateContext(CONTEXT, { ...DELETING, [RETENTION_TIME]: '6M' }), /such as 30d/)
+  await t.rejects(
+    tiered.admin.updateContext(CONTEXT, { ...DELETING, [RETENTION_TIME_PROPERTY]: '6M' }),
+    /such as 30d/
+  )
   await tiered.ageFullSegments()
   store.state.featureVersion = 3
   await tiered.admin.updateContext(CONTEXT, DELETING)
@@ -89,7 +92,7 @@ t.test(
       t.same(await eventually(() => read(name, 'n=99')), ['30', 'new'])
       await t.rejects(read(name, 'n=29'), /deleted events of context orders.*Read from position 30/)
     }
-    await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS]: 'ignore' })
+    await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS_PROPERTY]: 'ignore' })
     for (const name of ['a', 'p']) t.same(await eventually(() => read(name, 'n=29')), ['30'])
   }
 )
@@ -120,7 +123,7 @@ t.test(
     await tiered.fill(3)
     await tiered.admin.updateContext(CONTEXT, DELETING_AT_ONCE)
     await tiered.untilFiles({ a: '' })
-    await tiered.admin.updateContext(CONTEXT, { [RETENTION_TIME]: '' })
+    await tiered.admin.updateContext(CONTEXT, { [RETENTION_TIME_PROPERTY]: '' })
     await tiered.restart('a')
     await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' })
     const check = async () => {

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
-import { DELETED_EVENTS } from '../../../src/cluster/index.js'
+import { DELETED_EVENTS_PROPERTY } from '../../../src/cluster/index.js'
 import { aggregateFeature, dcbFeature, streamFeature } from '../../../src/eventstore/index.js'
-import { writeSynced } from '../../../src/storage/segments/format/segment-stub.js'
+import { writeFileAndSync } from '../../../src/storage/segments/format/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { connectTo } from '../../eventstore/streams/stream-fixture.js'
@@ -221,7 +221,7 @@ t.test('the events of a lost SECONDARY can be abandoned', async t => {
     /cannot be read.*-prop event.deleted-events=ignore/.test(retention.status()[0]?.problem ?? '')
   )
   t.equal(tiered.store('a').firstToken(), 0)
-  await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS]: 'ignore' })
+  await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS_PROPERTY]: 'ignore' })
   await tiered.untilDeleted(30)
   await until('the removal has taken effect', () => tiered.nodes.isSettled)
   await tiered.untilFiles({ a: 'E' })
@@ -263,7 +263,7 @@ t.test('a wiped SECONDARY reports its missing events, and accepts files from a b
       .findings.some(({ kind }) => kind === 'oldEventsMissing')
   await until('the health report shows that old events are missing', isMissed)
   for (const path of backup.paths.filter(path => path.endsWith('.events')))
-    await writeSynced(tiered.nodes.node('s').disk.fs, path.replace('orders/', 'orders/restored/'), [
+    await writeFileAndSync(tiered.nodes.node('s').disk.fs, path.replace('orders/', 'orders/restored/'), [
       backup.contentOf(path)
     ])
   await tiered.untilFiles({ s: 'EEEE' })

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import t from 'tap'
 import { retentionFeature } from '../../../src/eventstore/index.js'
-import { MemoryKeyValueStore, StorageFullError, writeSynced } from '../../../src/storage/index.js'
+import { MemoryKeyValueStore, StorageFullError, writeFileAndSync } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { StoreFixture } from '../../eventstore/store-fixture.js'
@@ -36,7 +36,7 @@ t.test('an entity whose first event is deleted is never read partially', async t
   const { fs: all } = tiered.nodes.node('a').disk
   const fs = new FaultyFileSystem({ seed: 1 })
   for (const path of all.paths.filter(path => path.startsWith('/events/'))) {
-    await writeSynced(fs, path, [all.contentOf(path)])
+    await writeFileAndSync(fs, path, [all.contentOf(path)])
     await fs.syncDirectory(dirname(path))
   }
   const options = { fs, store: new MemoryKeyValueStore(), directory: '', event: { takeOverUnknown: true } }

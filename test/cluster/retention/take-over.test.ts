@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import t, { type Test } from 'tap'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
-import { MemoryKeyValueStore, writeSynced } from '../../../src/storage/index.js'
+import { MemoryKeyValueStore, writeFileAndSync } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event, StoreFixture } from '../../eventstore/store-fixture.js'
@@ -24,7 +24,7 @@ async function loseState(tiered: TieredNodes, name = 'a'): Promise<FaultyFileSys
   tiered.nodes.crash(name)
   const left = new FaultyFileSystem({ seed: 1 })
   for (const [path, content] of files) {
-    await writeSynced(left, path, [content])
+    await writeFileAndSync(left, path, [content])
     await left.syncDirectory(dirname(path))
   }
   return left
@@ -69,7 +69,7 @@ for (const preserved of [true, false])
         /orders\.3 holds events that are unknown to both/
       )
 
-      await writeSynced(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
+      await writeFileAndSync(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
       await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 contain files/)
       await fs.remove(file(0))
       t.same(await streamOf(await takeOver(t, fs)), events)
@@ -138,7 +138,7 @@ t.test(
       /offloaded the events in .*0\.events to a SECONDARY.*replace that file/
     )
     for (const token of [0, 10, 20])
-      await writeSynced(primary, file(token), [secondary.contentOf(file(token))])
+      await writeFileAndSync(primary, file(token), [secondary.contentOf(file(token))])
     for (const fs of [primary, secondary]) t.same(await streamOf(await takeOver(t, fs)), events)
   }
 )
@@ -166,7 +166,7 @@ t.test(
     await tiered.untilEvent(14, 'p')
     await checkpointed(nodes.node('p'), tiered.group)
     const { disk, eventStore } = nodes.node('p')
-    await writeSynced(disk.fs, file(0, 'other'), [disk.fs.contentOf(file(0))])
+    await writeFileAndSync(disk.fs, file(0, 'other'), [disk.fs.contentOf(file(0))])
     await disk.fs.syncDirectory('/events/other')
     await tiered.admin.createContext({ context: 'other', replicationGroup: CONTEXT })
     await until('the node refuses to open the context', () => eventStore.corruptContexts.has('other'))

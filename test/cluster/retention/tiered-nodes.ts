@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
+import { DELETES_LAST_COPY_PROPERTY, RETENTION_TIME_PROPERTY } from '../../../src/cluster/index.js'
 import { aggregateFeature, type ContextStore, retentionFeature } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import { scanEvent } from '../../../src/wire/index.js'
@@ -8,8 +8,8 @@ import { event } from '../../eventstore/store-fixture.js'
 import { checkpointed, createNodes, join, type MemoryNodes, until } from '../memory/memory-nodes.js'
 
 export const CONTEXT = 'orders'
-export const AT_ONCE = { [RETENTION_TIME]: '1ms' }
-export const DELETING = { [RETENTION_TIME]: '30d', [DELETES_LAST_COPY]: 'true' }
+export const AT_ONCE = { [RETENTION_TIME_PROPERTY]: '1ms' }
+export const DELETING = { [RETENTION_TIME_PROPERTY]: '30d', [DELETES_LAST_COPY_PROPERTY]: 'true' }
 /** With a SECONDARY, the primaries offload immediately. Without one, all events are deleted immediately. */
 export const DELETING_AT_ONCE = { ...DELETING, ...AT_ONCE }
 export const HOUR_MS = 3_600_000

@@ -12,7 +12,7 @@ function applyAtFive(entries: readonly (readonly [index: number, kind: number])[
         return state.index
       },
       configure: ({ index }) => void calls.push(`configure ${index}`),
-      passConfiguration: ({ index }) => void calls.push(`pass ${index}`),
+      applyConfigurationToCore: ({ index }) => void calls.push(`pass ${index}`),
       entryApplied: ({ index }) => void Object.assign(state, { index }),
       batchApplied: () => {},
       applyFailed: (_entry, error) => {

@@ -11,7 +11,7 @@ import {
   encodeExclusion,
   encodeMembersNotice,
   encodeStateDigest,
-  type IdentifiedLog,
+  type LogWithDigests,
   readDiskIdentity,
   readLogDigest,
   readReport
@@ -57,7 +57,7 @@ t.test(
       [6, {}]
     ] as const) {
       const response = message(MessageType.appendResponse, { term, index: 3 })
-      attachLogDigest(response, log as unknown as IdentifiedLog)
+      attachLogDigest(response, log as unknown as LogWithDigests)
       t.strictSame(response, message(MessageType.appendResponse, { term, index: 3, ...added }))
     }
   }

@@ -87,7 +87,7 @@ t.test('after a power failure, every acknowledged entry is replayed in order', a
     const confirmed: string[] = []
     for (let life = 0; life < 4; life++) {
       const node = new Node(fs)
-      fs.stopAfter(20 + seed * 3 + life * 11)
+      fs.crashAfter(20 + seed * 3 + life * 11)
       try {
         await node.start()
         t.same(node.machines[0].applied.slice(0, confirmed.length), confirmed)
@@ -113,7 +113,7 @@ t.test('a failed fsync acknowledges nothing and stops the groups', async t => {
   const fs = disk(t)
   const node = await new Node(fs).start()
   await node.propose(1, 'before')
-  fs.stopAfter(1)
+  fs.crashAfter(1)
   await t.rejects(node.propose(1, 'lost'), { code: 'AXONIQ-9100' })
   t.equal(node.consensus.status(1)!.role, 'fatal')
   t.same(node.machines[0].applied, ['before'])

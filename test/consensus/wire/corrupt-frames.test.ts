@@ -7,13 +7,13 @@ import { writeRecord } from '../../../src/consensus/wire/message-record.js'
 import { FRAME_MESSAGES_MAX, Section } from '../../../src/consensus/wire/pack-frames.js'
 import { beginFrame } from '../../../src/peers/frames/index.js'
 import {
-  decodeGone,
   decodeHello,
+  decodeMemberNotFound,
   decodeWelcome,
   encodeWelcome,
   FrameKind,
   MalformedFrameError,
-  openFrame
+  parseFrameHeader
 } from '../../../src/peers/index.js'
 import { anyHeartbeat, anyMessage, appendOf, repack, unpack } from './frames.js'
 
@@ -71,7 +71,7 @@ t.test('data added by a newer version is skipped', t => {
   t.strictSame(unpack([Buffer.concat([frame, section])]), [sent], 'an unknown section')
   t.strictSame(unpack([withLongerRecord(frame)]), [sent], 'fields after the known ones')
   const welcome = Buffer.concat([encodeWelcome({ node: 'b', incarnation: 7 }), Buffer.from([1, 2])])
-  t.match(decodeWelcome(openFrame(welcome).body), { node: 'b', incarnation: 7 }, 'a longer handshake')
+  t.match(decodeWelcome(parseFrameHeader(welcome).body), { node: 'b', incarnation: 7 }, 'a longer handshake')
   t.end()
 })
 
@@ -137,10 +137,10 @@ t.test('out-of-order chunks are rejected', t => {
 /** Decodes a frame of any kind. Returns false if it is rejected. */
 function decodeAny(bytes: Buffer): boolean {
   try {
-    const { kind, body } = openFrame(bytes)
+    const { kind, body } = parseFrameHeader(bytes)
     if (kind === FrameKind.hello) decodeHello(body)
     else if (kind === FrameKind.welcome) decodeWelcome(body)
-    else if (kind === FrameKind.gone) decodeGone(body)
+    else if (kind === FrameKind.gone) decodeMemberNotFound(body)
     else for (const message of unpack([bytes])) check(message)
     return true
   } catch (error) {
@@ -164,7 +164,7 @@ function check({ group, message }: GroupMessage): void {
 }
 
 function unpackStrict(frame: Buffer): GroupMessage[] {
-  openFrame(frame)
+  parseFrameHeader(frame)
   return unpack([frame])
 }
 

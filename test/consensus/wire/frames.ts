@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { Message, MessageType } from '../../../src/consensus/core/message.js'
 import type { GroupMessage } from '../../../src/consensus/ports.js'
 import { FrameAssembler, packFrames } from '../../../src/consensus/wire/index.js'
-import { FrameKind, openFrame } from '../../../src/peers/index.js'
+import { FrameKind, parseFrameHeader } from '../../../src/peers/index.js'
 
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024
 
@@ -91,7 +91,7 @@ export function unpack(
 ) {
   const messages: GroupMessage[] = []
   for (const frame of frames) {
-    const { kind, body } = openFrame(frame)
+    const { kind, body } = parseFrameHeader(frame)
     if (kind === FrameKind.messages) messages.push(...assembler.messages(body, frame))
     if (kind !== FrameKind.chunk) continue
     const message = assembler.chunk(body)

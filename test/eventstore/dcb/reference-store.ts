@@ -1,8 +1,8 @@
 import { decodeEntryHeader } from '../../../src/eventstore/core/entry.js'
 import {
   DcbEntry,
-  decodeAppendIf,
-  decodeAppendIfEvents,
+  decodeCheckedCondition,
+  decodeConditionalAppendEvents,
   decodeTagChange
 } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
@@ -34,7 +34,7 @@ export class ReferenceStore {
   }
 
   #append(entry: Buffer): boolean {
-    const { condition } = decodeAppendIf(entry)
+    const { condition } = decodeCheckedCondition(entry)
     if (condition !== undefined) {
       const { consistencyMarker: from, criterion } = decodeMessage(ConsistencyCondition, condition)
       const criteria = criterion.map(({ tagsAndNames }) => ({
@@ -43,7 +43,7 @@ export class ReferenceStore {
       }))
       if (this.select({ from, criteria }).length > 0) return false
     }
-    for (const stored of iterateEvents(decodeAppendIfEvents(entry).frames)) {
+    for (const stored of iterateEvents(decodeConditionalAppendEvents(entry).frames)) {
       const { event, tag } = decodeMessage(TaggedEvent, stored.subarray(1))
       this.events.push({ id: event!.identifier, name: event!.name, tags: new Set(tag.map(tagText)) })
     }

@@ -37,7 +37,7 @@ t.test('applying and compacting resume automatically after a power cut at any di
     await collect(first.store, CHANGES)
     // After the power cut, the event store may no longer return the context.
     const { store: context } = first
-    fs.stopAfter(operations)
+    fs.crashAfter(operations)
     isCut = await applyAndCompact(first).then(
       () => false,
       () => true

@@ -5,12 +5,12 @@ import t from 'tap'
 import {
   ConfigurationError,
   checkConfiguration,
+  createSettings,
   type LoadOptions,
   loadConfiguration,
-  PROPERTY_TABLE,
-  settingsFrom
+  PROPERTY_TABLE
 } from '../../../src/kernel/config/index.js'
-import { nearestName } from '../../../src/kernel/config/suggestion.js'
+import { suggestName } from '../../../src/kernel/config/suggestion.js'
 import type { Settings } from '../../../src/kernel/index.js'
 
 function load(argv: readonly string[], more: Partial<LoadOptions> = {}) {
@@ -95,7 +95,7 @@ t.test('an empty value is treated as unset, except for strings and lists', async
 })
 
 t.test('values are converted to milliseconds and bytes', async t => {
-  const settings = settingsFrom(
+  const settings = createSettings(
     {
       'axoniq.axonserver.instruction.result.timeout': 7,
       'axoniq.axonserver.event.segment-size': '1KB',
@@ -116,11 +116,11 @@ t.test('values are converted to milliseconds and bytes', async t => {
 
 t.test('rejects a segment size that would be too large to read after a restart', async t => {
   for (const name of ['axoniq.axonserver.event.segment-size', 'myelin.journal.segment-size'])
-    t.throws(() => settingsFrom({ [name]: '2GB' }), ConfigurationError, name)
+    t.throws(() => createSettings({ [name]: '2GB' }), ConfigurationError, name)
 })
 
 t.test('reading a property with the wrong name or type throws', async t => {
-  const settings = settingsFrom({})
+  const settings = createSettings({})
   // @ts-expect-error
   t.throws(() => settings.number('axoniq.axonserver.prot'), /unknown property/)
   t.throws(() => settings.number('axoniq.axonserver.name'), /of type string/)
@@ -134,8 +134,8 @@ t.test('reading a property with the wrong name or type throws', async t => {
   t.throws(() => settings.map('axoniq.axonserver'), /unknown map/)
   t.throws(() => settings.number('axoniq.axonserver.event.global-index-segments-check'), /optionalNumber/)
   t.equal(settings.optionalNumber('axoniq.axonserver.event.global-index-segments-check'), undefined)
-  t.throws(() => settingsFrom({ 'axoniq.axonserver.prot': 1 }), /unknown property/)
-  t.throws(() => settingsFrom({ 'server.port': 'x' }), ConfigurationError)
+  t.throws(() => createSettings({ 'axoniq.axonserver.prot': 1 }), /unknown property/)
+  t.throws(() => createSettings({ 'server.port': 'x' }), ConfigurationError)
 })
 
 t.test('a plugin can declare its own properties, but cannot redeclare existing ones', async t => {
@@ -241,8 +241,8 @@ t.test('the effective configuration lists every property once, including default
 
 t.test('suggests a name only if its edit distance is small', async t => {
   const names = ['axoniq.axonserver.port', 'axoniq.axonserver.internal-port', 'server.port']
-  t.equal(nearestName('axoniq.axonserver.prt', names), 'axoniq.axonserver.port')
-  t.equal(nearestName('axoniq.axonserver.internalports', names), 'axoniq.axonserver.internal-port')
-  t.equal(nearestName('axoniq.axonserver.something', names), undefined)
-  t.equal(nearestName('x'.repeat(1000), names), undefined)
+  t.equal(suggestName('axoniq.axonserver.prt', names), 'axoniq.axonserver.port')
+  t.equal(suggestName('axoniq.axonserver.internalports', names), 'axoniq.axonserver.internal-port')
+  t.equal(suggestName('axoniq.axonserver.something', names), undefined)
+  t.equal(suggestName('x'.repeat(1000), names), undefined)
 })

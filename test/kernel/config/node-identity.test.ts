@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type NodeIdentity, nodeIdentity, settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings, type NodeIdentity, nodeIdentity } from '../../../src/kernel/config/index.js'
 
 interface Case {
   readonly claim: string
@@ -142,7 +142,7 @@ for (const { claim, os, set = {}, expected, warnings = [] } of cases) {
     const values = Object.fromEntries(
       Object.entries(set).map(([name, value]) => [`axoniq.axonserver.${name}`, value])
     )
-    const identity: NodeIdentity = nodeIdentity(settingsFrom(values), os)
+    const identity: NodeIdentity = nodeIdentity(createSettings(values), os)
     t.same([identity.name, identity.advertisedHost, identity.internalAdvertisedHost], expected)
     t.equal(identity.warnings.length, warnings.length)
     t.match(identity.warnings, warnings)

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { defaultBoolean, defaultNumber, definePlugin } from '../../../src/kernel/index.js'
 
 // This file is also a compile-time test: a single property whose name is typed as `string` would make every name compile.
 t.test('a misspelled name does not compile, and throws at runtime', async t => {
-  const settings = settingsFrom({})
+  const settings = createSettings({})
   t.equal(settings.number('axoniq.axonserver.port'), 8124)
   // @ts-expect-error
   t.throws(() => settings.number('axoniq.axonserver.prot'), /unknown property/)

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import t from 'tap'
 import { valueFormat } from '../../../src/kernel/config/formats.js'
-import { environmentName, PROPERTY_TABLE, settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings, environmentName, PROPERTY_TABLE } from '../../../src/kernel/config/index.js'
 import { mapPrefix, type Property } from '../../../src/kernel/config/property.js'
 import { PropertyIndex } from '../../../src/kernel/config/property-index.js'
 import type { Settings } from '../../../src/kernel/settings.js'
@@ -31,7 +31,7 @@ t.test('names are unique in every spelling, and every property has a description
 })
 
 t.test('every property has its default', async t => {
-  const settings = settingsFrom({}) as Settings<string>
+  const settings = createSettings({}) as Settings<string>
   for (const property of plain) {
     const { name, default: written } = property
     const expected = written === null ? undefined : valueFormat(property).parse(written)
@@ -45,7 +45,7 @@ t.test('every property has its default', async t => {
 })
 
 t.test('a property that inherits has the value of its parent property', async t => {
-  const settings = settingsFrom(
+  const settings = createSettings(
     { 'server.port': 9000, 'axoniq.axonserver.ssl.cert-chain-file': 'a.crt' },
     '/srv'
   )
@@ -53,7 +53,7 @@ t.test('a property that inherits has the value of its parent property', async t 
   t.equal(settings.string('axoniq.axonserver.ssl.internal-cert-chain-file'), '/srv/a.crt')
   t.equal(settings.string('myelin.journal.directory'), '/srv/log')
   t.equal(settings.string('info.app.name'), 'Axon Server')
-  const own = settingsFrom({ 'myelin.journal.directory': '/fast' })
+  const own = createSettings({ 'myelin.journal.directory': '/fast' })
   t.equal(own.string('myelin.journal.directory'), '/fast')
 })
 

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { checkServer } from '../../../src/kernel/check-server.js'
+import { checkServerConfiguration } from '../../../src/kernel/check-server.js'
 import { checkConfiguration } from '../../../src/kernel/config/index.js'
 import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
@@ -109,7 +109,8 @@ t.test('an unreadable directory or file under config prevents startup, except fo
 
 t.test('config check reports invalid values, unknown plugins and locations that cannot be read', async t => {
   const cwd = t.testdir()
-  const report = async (argument: string) => (await checkServer({ argv: [argument], env: {}, cwd })).text
+  const report = async (argument: string) =>
+    (await checkServerConfiguration({ argv: [argument], env: {}, cwd })).text
   t.match(await report('--server.port=many'), /Errors:\n {2}server\.port is "many"/)
   t.match(await report('--myelin.plugins=./absent'), /Errors:\n.*KERNEL_PLUGIN_NOT_FOUND/)
   t.match(await report('--spring.config.location=classpath:own.yml'), /Errors:\n.*classpath: location/)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import fc from 'fast-check'
 import t from 'tap'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { sanitizeText } from '../../../src/kernel/logging/fields.js'
 import { createLogger, type LogStream } from '../../../src/kernel/logging/index.js'
 import { LevelTable } from '../../../src/kernel/logging/level-table.js'
@@ -26,7 +26,7 @@ function memory() {
 
 function started(values: Readonly<Record<string, string | number>> = {}, cwd = '/nowhere') {
   const output = memory()
-  return { ...output, ...createLogger(settingsFrom(values, cwd), output.stream, cwd) }
+  return { ...output, ...createLogger(createSettings(values, cwd), output.stream, cwd) }
 }
 
 t.test('a record is one line in the documented format', async t => {
@@ -241,7 +241,7 @@ t.test('a Logback file causes one warning, and the log files named in it are wri
 
 t.test('drops records once too much unread standard output is buffered', async t => {
   const stalled = new Writable({ highWaterMark: 1, write: () => {} })
-  const { logger, droppedRecords } = createLogger(settingsFrom({}), stalled, '/nowhere')
+  const { logger, droppedRecords } = createLogger(createSettings({}), stalled, '/nowhere')
   for (let i = 0; i < 3000; i++) logger.info({ text: 'x'.repeat(1000) }, 'm')
   t.ok(stalled.writableLength < 1024 * 1024 + 2048)
   t.ok(droppedRecords() > 1000)

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { ManualClock } from '../../../src/kernel/index.js'
-import { AwaitedHandlers } from '../../../src/messaging/handlers/awaited-handlers.js'
+import { HandlerWaitQueue } from '../../../src/messaging/handlers/handler-wait-queue.js'
 
 function awaitedWith() {
   const clock = new ManualClock()
   const retried: string[] = []
-  const awaited = new AwaitedHandlers<string>(clock, (item, isLate) => {
+  const awaited = new HandlerWaitQueue<string>(clock, (item, isLate) => {
     retried.push(isLate ? `${item} is late` : item)
   })
   return { awaited, clock, retried }

@@ -1,5 +1,5 @@
 import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
-import { Messaging, type MessagingOptions, type MessagingPeers } from '../../../src/messaging/index.js'
+import { Messaging, type MessagingOptions, type ServingNodesProvider } from '../../../src/messaging/index.js'
 import { defaultOptions, testNode } from '../fixtures.js'
 import { Network } from './network.js'
 
@@ -71,7 +71,7 @@ export class TestCluster {
   }
 
   /** Returns the cluster view, in which only running nodes are connected. */
-  #peers(): MessagingPeers {
+  #peers(): ServingNodesProvider {
     return {
       contexts: () => {
         const nodes = [...this.#nodes.keys()].map(name => ({

@@ -1,4 +1,4 @@
-import type { ActiveQuery, PendingCommand } from '../../../src/messaging/index.js'
+import type { LocalCallerQuery, PendingCommand } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
 import { CommandResponses, command, commandResponse } from '../fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
@@ -102,7 +102,7 @@ export const queries: MessageKindFixture = {
     const caller = new Caller()
     const query = n % 3 === 0 ? 'other' : 'find'
     const request = queryRequest({ id, query, timeoutMs: 3_600_000, streaming: n % 2 === 0 })
-    const active: ActiveQuery | undefined = cluster.get(node).queries.query('default', request, caller)
+    const active: LocalCallerQuery | undefined = cluster.get(node).queries.query('default', request, caller)
     return {
       id,
       responses: () => caller.responses.map(responseText),

@@ -59,7 +59,7 @@ t.test('a stopping node loses no commands or queries, even if it hosted the only
   await passMs(200)
   void cluster
     .get('a')
-    .leave(5000)
+    .drain(5000)
     .then(() => {
       isReady = true
     })
@@ -109,7 +109,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
   a.commands.dispatch('default', command({ name: 'slow' }), () => {})
   t.equal(busy.out.written.length, 1)
   cluster.network.settle()
-  void a.leave(10_000)
+  void a.drain(10_000)
   worker.stream.subscribe({ name: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 50 })
   asked.subscribe('find', 'Other')
   worker.stream.close('left')
@@ -191,7 +191,7 @@ t.test('a node that starts while the only handlers are on a stopping node holds 
   const cluster = new TestCluster(['a', 'b'])
   handler(cluster.get('a').commands)
   new Handler(cluster.get('a').queries)
-  void cluster.get('a').leave(5000)
+  void cluster.get('a').drain(5000)
   const c = cluster.start('c').messaging
   cluster.network.settle()
   c.commands.dispatch('default', command({ id: 'c1' }), () => {})
@@ -218,7 +218,7 @@ t.test('a stopping node still serves a client that had already been directed to 
     cluster.network.settle()
   }
   cluster.network.settle()
-  void a.leave(5000).then(() => {
+  void a.drain(5000).then(() => {
     isReady = true
   })
   await passMs(400)
@@ -244,7 +244,7 @@ t.test(
     handler(a.commands, { clientId: 'busy' })
     a.commands.dispatch('default', command({ id: 'c1' }), () => {})
     cluster.network.settle()
-    void a.leave(5000)
+    void a.drain(5000)
     cluster.network.settle()
     a.queries.query('default', queryRequest({ id: 'unrelated' }), new Caller())
     const metaData = { correlationId: { data: { $case: 'textValue' as const, value: 'c1' } } }
@@ -260,7 +260,7 @@ t.test('a stopping node waits only briefly for a streaming query from another no
   cluster.get('b').queries.query('default', queryRequest({ id: 'q1', streaming: true }), new Caller())
   cluster.network.settle()
   source.respond('q1')
-  const left = cluster.get('a').leave(60_000)
+  const left = cluster.get('a').drain(60_000)
   cluster.network.settle()
   cluster.clock.advance(2000)
   t.equal(cluster.get('a').queries.inProgress, 1)
@@ -274,7 +274,7 @@ t.test(
     const a = cluster.get('a')
     const { out } = handler(a.commands)
     a.commands.dispatch('default', command({ id: 'c1' }), () => {})
-    void a.leave(5000)
+    void a.drain(5000)
     cluster.network.settle()
     a.commands.dispatch('default', command({ id: 'unrelated' }), () => {})
     const metaData = { correlationId: { data: { $case: 'textValue' as const, value: 'c1' } } }

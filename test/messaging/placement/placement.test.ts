@@ -64,7 +64,7 @@ t.test('every node directs a client to the node with the fewest clients', async 
   )
   t.throws(() => cluster.get('a').placement.assignNode('unknown', client()), { code: 'AXONIQ-1302' })
   await passMs(cluster, 4000)
-  void cluster.get('c').leave(5000)
+  void cluster.get('c').drain(5000)
   cluster.network.settle()
   t.equal(assign('c'), 'b', 'a stopping node gets no clients')
   t.equal(assign('a'), 'b')
@@ -78,7 +78,7 @@ t.test('no client is directed to a stopping node, even if a stale load report ar
   cluster.clock.advance(1000)
   for (const node of ['a', 'b']) cluster.network.arrive(node)
   await tick()
-  void cluster.get('b').leave(5000)
+  void cluster.get('b').drain(5000)
   for (const node of ['b', 'a']) cluster.network.arrive(node)
   const assign = () =>
     cluster
@@ -143,7 +143,7 @@ t.test('no client is moved when balancing is disabled', async t => {
 
 t.test('a stopping node without a reachable peer directs no client to itself', async t => {
   const messaging = new TestCluster(['a']).get('a')
-  void messaging.leave(1000)
+  void messaging.drain(1000)
   t.throws(() => messaging.placement.assignNode('default', { componentName: 'shop', tags: new Map() }), {
     code: 'AXONIQ-1400',
     message: /stopping/

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import {
-  type BalanceInstance,
-  threadNumberMoves
+  planEvenDistribution,
+  type SegmentAssignment
 } from '../../../src/messaging/processor/thread-number-balance.js'
 import { FakeStream, messagingWith } from '../fixtures.js'
 import {
@@ -138,28 +138,28 @@ t.test('a move asks all other clients to release the segment', async t => {
 })
 
 t.test('balancing', async t => {
-  const instance = (clientId: string, capacity: number, ...segmentIds: number[]): BalanceInstance => ({
+  const instance = (clientId: string, capacity: number, ...segmentIds: number[]): SegmentAssignment => ({
     clientId,
     capacity,
     segmentIds
   })
 
   t.test('segments move until the counts are as even as the threads allow', async t => {
-    t.same(threadNumberMoves([instance('a', 4, 0, 1, 2, 3), instance('b', 4)]), [
+    t.same(planEvenDistribution([instance('a', 4, 0, 1, 2, 3), instance('b', 4)]), [
       { segmentId: 3, targetClientId: 'b' },
       { segmentId: 2, targetClientId: 'b' }
     ])
     t.same(
-      threadNumberMoves([instance('a', 2, 0, 1), instance('b', 4, 2)]),
+      planEvenDistribution([instance('a', 2, 0, 1), instance('b', 4, 2)]),
       [],
       'a difference of one remains'
     )
     t.same(
-      threadNumberMoves([instance('a', 3, 0, 1, 2), instance('b', 0)]),
+      planEvenDistribution([instance('a', 3, 0, 1, 2), instance('b', 0)]),
       [],
       'a client without threads gets no segment'
     )
-    t.same(threadNumberMoves([]), [])
+    t.same(planEvenDistribution([]), [])
   })
 
   t.test('no segment is lost, no capacity is exceeded, and no better move remains', async () => {
@@ -176,7 +176,7 @@ t.test('balancing', async t => {
         const owner = new Map(
           instances.flatMap(({ clientId, segmentIds }) => segmentIds.map(id => [id, clientId]))
         )
-        for (const { segmentId, targetClientId } of threadNumberMoves(instances))
+        for (const { segmentId, targetClientId } of planEvenDistribution(instances))
           owner.set(segmentId, targetClientId)
         const counts = instances.map(
           ({ clientId }) => [...owner.values()].filter(id => id === clientId).length

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { contextRemoved } from '../../../src/messaging/context-close-reason.js'
+import { contextRemovedReason } from '../../../src/messaging/context-close-reason.js'
 import { REGISTRATIONS_MAX } from '../../../src/messaging/handlers/handler-stream.js'
 import { ServerError } from '../../../src/wire/index.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from './fixtures.js'
@@ -319,7 +319,7 @@ t.test('server-initiated closing of query streams', async t => {
     subscriber.permits(10)
     subscriber.subscribe('s1')
     queries.query('default', queryRequest({ id: 'q1' }), caller)
-    queries.closeContext('default', contextRemoved('default'))
+    queries.closeContext('default', contextRemovedReason('default'))
     t.equal(handler.out.outcome, 'ended')
     t.match([caller.error, subscriber.error], [{ code: 'AXONIQ-1302' }, { code: 'AXONIQ-1302' }])
     t.equal(queries.inProgress, 0)

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { RoundRobin } from '../../../src/messaging/query/handler-selector.js'
 import { HashRing, VIRTUAL_NODES_MAX } from '../../../src/messaging/routing/consistent-hash.js'
-import { preferredByTags } from '../../../src/messaging/routing/tag-preference.js'
+import { selectBestTagMatches } from '../../../src/messaging/routing/tag-preference.js'
 
 const md5 = (text: string) => createHash('md5').update(text, 'utf8').digest('hex')
 
@@ -130,7 +130,7 @@ t.test(
       ]
     ])
     const preferred = (candidates: string[], metaData: [string, string | undefined][]) =>
-      preferredByTags(candidates, new Map(metaData), candidate => tags.get(candidate)!)
+      selectBestTagMatches(candidates, new Map(metaData), candidate => tags.get(candidate)!)
     const metaData: [string, string | undefined][] = [
       ['region', 'eu'],
       ['tier', 'gold']

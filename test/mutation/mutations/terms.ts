@@ -238,8 +238,8 @@ export const TERMS = [
     ],
     [
       'responses to peers are sent before the write is durable',
-      'isAfterAppend(type) || (',
-      '(isAfterAppend(type) && message.to === this.id) || (',
+      'requiresDurableState(type) || (',
+      '(requiresDurableState(type) && message.to === this.id) || (',
       'elections-votes'
     ],
     [

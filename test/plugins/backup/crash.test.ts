@@ -59,7 +59,7 @@ t.test('power loss', async t => {
         for (let step = 1, hasEnded = false; !hasEnded; step++) {
           const volume = await copyOf(template, seed * 1000 + step)
           const lastStep = volume.fs.operations + step
-          volume.fs.stopAfter(step)
+          volume.fs.crashAfter(step)
           const report = await volume.create(node, '3', { keep: 2 }).catch(() => undefined)
           hasEnded = volume.fs.operations < lastStep
           volume.fs.crash()
@@ -84,7 +84,7 @@ t.test('power loss', async t => {
       const outcomes = new Set<string>()
       for (let step = 1, hasEnded = false; !hasEnded; step++) {
         const disk = new MemoryDisk()
-        disk.fs.stopAfter(step)
+        disk.fs.crashAfter(step)
         hasEnded = await template.restore('2', 'new', disk).then(
           () => true,
           () => false
@@ -110,7 +110,7 @@ t.test('power loss', async t => {
         await writeFile(disk.fs, '/events/other', [])
         await disk.fs.syncDirectory('/events')
         const restore = async () => restoreIntoCluster(await template.restoreOptions('2', disk))
-        disk.fs.stopAfter(step)
+        disk.fs.crashAfter(step)
         hasEnded = await restore().then(
           () => true,
           () => false

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
+import { BackupFileRestorer } from '../../../plugins/backup/backup-file-restorer.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
-import { RestoredFiles } from '../../../plugins/backup/restored-files.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
@@ -59,7 +59,7 @@ t.test('a restore needs the event storage, enough free space, and files that sta
     []
   )
 
-  const files = new RestoredFiles(options)
+  const files = new BackupFileRestorer(options)
   await files.verify()
   const saved = files.contexts[0]!
   volume.fs.flipBit(`/backups/monday/${saved.segments[0]!.path}`, 3000, 0)

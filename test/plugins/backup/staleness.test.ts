@@ -3,7 +3,7 @@ import { verifyCommand } from '../../../plugins/backup/commands/verify-command.j
 import { replaceFile } from '../../../plugins/backup/files.js'
 import { backupHealth, backupMetrics } from '../../../plugins/backup/health.js'
 import { writeManifest } from '../../../plugins/backup/manifest.js'
-import { ScriptBackups } from '../../../plugins/backup/script-backups.js'
+import { BackupScriptSessions } from '../../../plugins/backup/script-backups.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { ADMIN_GROUP } from '../../../src/cluster/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
@@ -207,7 +207,7 @@ t.test('a script gets current files, or an error', async t => {
   const x = tiered.nodes.node('x')
   const volume = new BackupVolume()
   let nowMs = 0
-  const scripts = new ScriptBackups({
+  const scripts = new BackupScriptSessions({
     backups: await volume.backupsOf(x),
     stores: () => true,
     fs: volume.fs,

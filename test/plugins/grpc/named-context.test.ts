@@ -1,14 +1,14 @@
 import t from 'tap'
 import { withContextFromMessage } from '../../../plugins/grpc/context-from-message.js'
 import type { StreamMethod } from '../../../src/wire/grpc/index.js'
-import { CallRights, type HeldCall, ServerError } from '../../../src/wire/index.js'
+import { CallRights, type RevocableCall, ServerError } from '../../../src/wire/index.js'
 import { Caller } from '../../peers/caller.js'
 import { TrackedStream } from '../../peers/forwarding-nodes.js'
 
 /** Opens a stream whose first message is the name of its context. */
 function open() {
-  const held = new Set<HeldCall>()
-  const hold = (call: HeldCall) => {
+  const held = new Set<RevocableCall>()
+  const hold = (call: RevocableCall) => {
     held.add(call)
     return () => void held.delete(call)
   }

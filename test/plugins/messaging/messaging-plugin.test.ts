@@ -1,6 +1,6 @@
 import t from 'tap'
 import plugin from '../../../plugins/messaging/index.js'
-import { settingsFrom } from '../../../src/kernel/config/configuration.js'
+import { createSettings } from '../../../src/kernel/config/configuration.js'
 import { Container } from '../../../src/kernel/container.js'
 import {
   Clock,
@@ -19,7 +19,7 @@ const prefix = 'axoniq.axonserver'
 function register(values: Record<string, string | number | boolean> = {}) {
   const services = new Container()
   const clock = new ManualClock()
-  const settings = settingsFrom({
+  const settings = createSettings({
     [`${prefix}.name`]: 'node-1',
     [`${prefix}.hostname`]: 'localhost',
     ...values

@@ -16,7 +16,7 @@ import {
   lengthPrefix,
   MalformedFrameError,
   OutboundCalls,
-  openFrame,
+  parseFrameHeader,
   ServedMethods
 } from '../../../src/peers/index.js'
 import { type StreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
@@ -102,7 +102,7 @@ t.test(
         const bytes = Buffer.from(valid)
         for (const [at, byte] of changes) bytes[at] = byte
         const calls = new InboundCalls({ write: () => true }, { node: 'a', log: silentLogger, methods })
-        const reader = new FrameReader((whole, from, to) => calls.onFrame(openFrame(whole, from, to)))
+        const reader = new FrameReader((whole, from, to) => calls.onFrame(parseFrameHeader(whole, from, to)))
         try {
           reader.read(bytes.subarray(0, end))
         } catch (error) {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { consensusSettings } from '../../../plugins/raft/consensus-options.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 
 function timingFor(minMs: number, maxMs: number, heartbeatMs: number) {
   const properties = {
@@ -8,7 +8,7 @@ function timingFor(minMs: number, maxMs: number, heartbeatMs: number) {
     'axoniq.axonserver.replication.max-election-timeout': String(maxMs),
     'axoniq.axonserver.replication.heartbeat-timeout': String(heartbeatMs)
   }
-  return consensusSettings(settingsFrom(properties, '.')).timing
+  return consensusSettings(createSettings(properties, '.')).timing
 }
 
 t.test('inconsistent election and heartbeat timeouts are rejected', async t => {

@@ -4,7 +4,7 @@ import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actu
 import { prometheusLines } from '../../../plugins/rest/actuator/prometheus-text.js'
 import { diskSpaceHealth, mountPoint } from '../../../plugins/rest/disk-space.js'
 import { restOptions } from '../../../plugins/rest/rest-options.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import {
   DurationWindow,
   type Health,
@@ -65,7 +65,7 @@ async function start(t: Test, changes: Partial<ActuatorOptions> = {}, contextPat
     app: { name: 'Product', description: 'It', version: '1.2.3' },
     checks: [],
     showsDetails: 'always' as const,
-    healthCode: restOptions(settingsFrom({})).healthCode,
+    healthCode: restOptions(createSettings({})).healthCode,
     probes: false,
     sources: [{ measurements: () => measurements }],
     nodeName: 'node-1',

@@ -2,16 +2,16 @@ import t from 'tap'
 import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js'
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
 import { logSecuritySettings } from '../../../plugins/rest/audit.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { inject, plainNodeRoutes, serve } from './fixtures.js'
 
 t.test('the audit log records who changed what, and how the node is protected', async t => {
   const lines: string[] = []
-  const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
+  const logging = createLogger(createSettings({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const audit = logging.logger.child({ logger: 'AUDIT.rest' })
-  logSecuritySettings(settingsFrom({ 'axoniq.axonserver.devmode.enabled': 'true' }), audit)
+  logSecuritySettings(createSettings({ 'axoniq.axonserver.devmode.enabled': 'true' }), audit)
   t.match(lines, [/AUDIT\.rest .*SSL is disabled, access control is disabled/, /development mode is enabled/])
 
   lines.length = 0
@@ -41,7 +41,7 @@ t.test('the audit log records who changed what, and how the node is protected', 
 
 t.test('a caller behind a proxy cannot spoof its address', async t => {
   const lines: string[] = []
-  const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
+  const logging = createLogger(createSettings({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const app = await serve(t, [], { audit: logging.logger, trustProxy: true })
   const headers = { 'X-Forwarded-For': '203.0.113.1, 198.51.100.7, 10.0.0.2' }
   await inject(app, { method: 'POST', url: '/', headers })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { environmentRoutes } from '../../../plugins/rest/actuator/environment-routes.js'
 import { loggersRoutes } from '../../../plugins/rest/actuator/loggers-routes.js'
-import { loadConfiguration, settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings, loadConfiguration } from '../../../src/kernel/config/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { inject, serve } from './fixtures.js'
 
@@ -14,7 +14,7 @@ const change = (name: string, body: unknown) => ({
 
 t.test('a changed log level takes effect immediately, until it is reset', async t => {
   const lines: string[] = []
-  const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
+  const logging = createLogger(createSettings({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const app = await serve(t, [loggersRoutes({ basePath: '/actuator', logging })])
   const log = logging.logger.child({ logger: 'io.axoniq.axonserver.grpc' })
   const logs = () => {
@@ -44,7 +44,7 @@ t.test('a changed log level takes effect immediately, until it is reset', async 
 })
 
 t.test('rejects an invalid level, an invalid logger name, and too many loggers', async t => {
-  const logging = createLogger(settingsFrom({}), { write: () => true }, t.testdir())
+  const logging = createLogger(createSettings({}), { write: () => true }, t.testdir())
   const app = await serve(t, [loggersRoutes({ basePath: '/actuator', logging })])
   t.match(await inject(app, change('acme', { configuredLevel: 'LOUD' })), {
     status: 400,

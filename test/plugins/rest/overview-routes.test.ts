@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
-import { callerRoute } from '../../../plugins/rest/access/login-routes.js'
+import { currentUserRoute } from '../../../plugins/rest/access/login-routes.js'
 import { messagingWith } from '../../messaging/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { inject, plainNodeRoutes, serve } from './fixtures.js'
@@ -15,7 +15,7 @@ async function serveOverview(t: Test) {
     plainNodeRoutes(administration),
     contextRoutes(administration, { developmentMode: false }),
     clientRoutes(messaging),
-    callerRoute()
+    currentUserRoute()
   ])
   return { messaging, app }
 }

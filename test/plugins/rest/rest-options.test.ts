@@ -1,9 +1,9 @@
 import t from 'tap'
 import { restOptions } from '../../../plugins/rest/rest-options.js'
-import { settingsFrom } from '../../../src/kernel/config/configuration.js'
+import { createSettings } from '../../../src/kernel/config/configuration.js'
 
 function options(properties: Record<string, string | number | boolean> = {}) {
-  return restOptions(settingsFrom(properties))
+  return restOptions(createSettings(properties))
 }
 
 t.test('by default there is one port on all addresses, and /actuator with details and probes', async t => {

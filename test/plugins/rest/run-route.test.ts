@@ -107,7 +107,7 @@ for (const cause of ['its caller disconnects', 'its caller is deleted', 'the por
     else if (cause === 'its caller is deleted') deleteAll()
     else await http.close()
     await ended
-    t.same([gate.held, log.errors], [0, []])
+    t.same([gate.watchedCallCount, log.errors], [0, []])
   })
 }
 
@@ -158,7 +158,7 @@ t.test('pipelined requests are served in order, and leak nothing when their call
   socket.write(get('a') + get('endless').repeat(3))
   for await (const chunk of socket) if (chunk.includes('begun')) break
   if (!signals[0]!.aborted) await once(signals[0]!, 'abort')
-  t.same([signals.filter(({ aborted }) => !aborted).length, gate.held], [0, 0])
+  t.same([signals.filter(({ aborted }) => !aborted).length, gate.watchedCallCount], [0, 0])
 })
 
 t.test('a route receives every spelling of a boolean as true or false', async t => {

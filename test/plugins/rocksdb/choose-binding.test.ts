@@ -1,10 +1,10 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { BINDINGS, type Binding, bindingNamed } from '../../../plugins/rocksdb/bindings.js'
+import { BINDINGS, type Binding, findBindingByName } from '../../../plugins/rocksdb/bindings.js'
 import { type BindingChoice, chooseBinding } from '../../../plugins/rocksdb/choose-binding.js'
 import { findInstalledBinding, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
-import { type ProbeResult, probe } from '../../../plugins/rocksdb/probe.js'
+import { type ProbeResult, probeBinding } from '../../../plugins/rocksdb/probe.js'
 import { ProbeCache } from '../../../plugins/rocksdb/probe-cache.js'
 import { currentRuntime, describeRuntime, type Runtime } from '../../../plugins/rocksdb/runtime.js'
 import { readMarker, type StoreMarker, writeMarker } from '../../../plugins/rocksdb/store-marker.js'
@@ -30,7 +30,7 @@ const VERSIONS: Readonly<Record<string, readonly [version: string, engineVersion
 function installed(name: string, overrides: Partial<InstalledBinding> = {}): InstalledBinding {
   const [version, engineVersion] = VERSIONS[name]!
   return {
-    binding: bindingNamed(name)!,
+    binding: findBindingByName(name)!,
     version,
     engineVersion,
     entry: '/nowhere.js',
@@ -290,7 +290,7 @@ t.test('a binding is probed in a child process', async t => {
   const tryLibrary = async (source: string): Promise<ProbeResult> => {
     const entry = join(libraries, `${Math.abs(source.length)}.cjs`)
     await writeFile(entry, source)
-    return probe(installed('classic-level', { entry }), join(directory, 'state'))
+    return probeBinding(installed('classic-level', { entry }), join(directory, 'state'))
   }
 
   await t.test('a library that aborts its process is reported with a final result', async t => {
@@ -348,9 +348,9 @@ t.test('a binding is probed in a child process', async t => {
   )
 
   await t.test('classic-level works on every machine that runs this test', async t => {
-    const found = findInstalledBinding(bindingNamed('classic-level')!)
+    const found = findInstalledBinding(findBindingByName('classic-level')!)
     if (found === undefined) return t.pass('not installed', { skip: 'classic-level is not installed' })
-    t.strictSame(await probe(found, join(directory, 'state')), { works: true, isFinal: true })
+    t.strictSame(await probeBinding(found, join(directory, 'state')), { works: true, isFinal: true })
   })
 
   t.match(describeRuntime(currentRuntime()), /^Node \d+\.\d+\.\d+ on \w+-\w+/)

@@ -7,7 +7,7 @@ import { issueCertificate } from '../../../plugins/tls/certificates/issue.js'
 import { makeCertificates } from '../../../plugins/tls/certificates/make-certificates.js'
 import { checkTlsFiles } from '../../../plugins/tls/check-files.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { future, past, TestAuthority } from '../../support/certificates.js'
 import { missingProgram } from '../../support/client-checks.js'
@@ -20,7 +20,7 @@ function readerIn(t: Test, directory = t.testdir()) {
   const log = { ...silentLogger, warn: (...args: unknown[]) => void warnings.push(String(args.at(-1))) }
   const start = async (properties: Readonly<Record<string, string | boolean>>) => {
     const ports = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
-    const settings = settingsFrom({ 'axoniq.axonserver.hostname': 'localhost', ...properties }, directory)
+    const settings = createSettings({ 'axoniq.axonserver.hostname': 'localhost', ...properties }, directory)
     await ports.start(portConfigs(settings))
     return ports
   }
@@ -228,7 +228,7 @@ t.test('config check reports certificate expiry dates and problems', async t => 
   authority.write('brief', { days: 10, nowMs: Date.now() - 9 * 24 * 60 * 60_000 })
   const check = (name: string) =>
     checkTlsFiles(
-      settingsFrom(
+      createSettings(
         { 'axoniq.axonserver.hostname': 'localhost', ...grpc(`${name}.pem`, `${name}.key`) },
         directory
       )

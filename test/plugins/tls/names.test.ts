@@ -4,9 +4,15 @@ import { writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { commonNameOf, issuerOf, namesOf, subjectOf, uriOf } from '../../../plugins/tls/material/names.js'
+import {
+  certificateHosts,
+  commonNameOf,
+  issuerOf,
+  subjectOf,
+  uriOf
+} from '../../../plugins/tls/material/names.js'
 import type { PortConfig } from '../../../plugins/tls/port-config.js'
-import { ServedPort } from '../../../plugins/tls/served-port.js'
+import { TlsPortState } from '../../../plugins/tls/tls-port-state.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { missingProgram } from '../../support/client-checks.js'
 
@@ -60,7 +66,7 @@ t.test('ignores a URI embedded in another alternative name', { skip }, async t =
   const hidden = certificate(t, '/CN=guest', 'dirName:other,DNS:host,IP:::1')
   t.match(hidden.subjectAltName, 'URI:spiffe://shop/orders', 'the text contains it')
   t.equal(uriOf(hidden), undefined)
-  t.same(namesOf(hidden), ['host', '0:0:0:0:0:0:0:1'])
+  t.same(certificateHosts(hidden), ['host', '0:0:0:0:0:0:0:1'])
   const own = certificate(t, '/CN=guest', 'dirName:other,URI:spiffe://shop/guest')
   t.equal(uriOf(own), 'spiffe://shop/guest')
 })
@@ -72,7 +78,7 @@ t.test(
     const presented = certificate(t, '/CN=guest', 'URI:spiffe://shop/orders')
     const clientOf = (principal: PortConfig['principal'], authorized = true) => {
       const options = { clock: systemClock, log: silentLogger }
-      const port = new ServedPort({ port: 'grpc', principal } as PortConfig, undefined as never, options)
+      const port = new TlsPortState({ port: 'grpc', principal } as PortConfig, undefined as never, options)
       return port.clientOf({ authorized, getPeerX509Certificate: () => presented } as unknown as Socket)
     }
     t.equal(clientOf('cn'), 'guest')

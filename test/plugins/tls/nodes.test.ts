@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { PeerNetwork } from '../../../plugins/peers/peer-network.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { callNode } from '../../../src/peers/index.js'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
@@ -29,7 +29,7 @@ async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
   const warn = (...args: unknown[]) => void warnings.push(JSON.stringify(args))
   const log = { ...silentLogger, warn }
   const files = (changes.authority ?? authority).write(name, { hosts })
-  const settings = settingsFrom({
+  const settings = createSettings({
     'axoniq.axonserver.hostname': 'localhost',
     [`${ssl}.enabled`]: !isPlain,
     [`${ssl}.cert-chain-file`]: files.certificate,

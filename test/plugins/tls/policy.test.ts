@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import t from 'tap'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import type { TlsPort } from '../../../src/wire/index.js'
 import { TestAuthority } from '../../support/certificates.js'
@@ -13,7 +13,7 @@ const authority = new TestAuthority(t.testdir())
 const { certificate, key } = authority.write('node')
 
 async function start(changes: Record<string, string>): Promise<TlsPorts> {
-  const settings = settingsFrom({
+  const settings = createSettings({
     [`${ssl}.enabled`]: true,
     [`${ssl}.cert-chain-file`]: certificate,
     [`${ssl}.private-key-file`]: key,
@@ -89,7 +89,7 @@ t.test('refuses to start with versions or cipher suites that it cannot enforce',
 
 t.test('HTTPS and gRPC can trust different CAs', async t => {
   const [grpc, , http] = portConfigs(
-    settingsFrom({
+    createSettings({
       [`${ssl}.enabled`]: true,
       [`${ssl}.cert-chain-file`]: 'node.pem',
       [`${ssl}.private-key-file`]: 'node.key',

@@ -9,7 +9,7 @@ import t, { type Test } from 'tap'
 import { issueCertificate } from '../../../plugins/tls/certificates/issue.js'
 import tls from '../../../plugins/tls/index.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TestKernel } from '../../../src/testing.js'
 import { TcpListener, Tls, type TlsPort } from '../../../src/wire/index.js'
@@ -41,7 +41,7 @@ async function portsOf(
   const warnings: unknown[] = []
   const log = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) }
   const ports = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
-  await ports.start(portConfigs(settingsFrom(properties)))
+  await ports.start(portConfigs(createSettings(properties)))
   return { authority, ports, warnings }
 }
 

@@ -6,7 +6,7 @@ import { connect, type TLSSocket } from 'node:tls'
 import forge from 'node-forge'
 import t, { type Test } from 'tap'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TcpListener, type TlsPort } from '../../../src/wire/index.js'
 import { missingProgram } from '../../support/client-checks.js'
@@ -98,7 +98,7 @@ async function checkAllPorts(t: Test, directory: string): Promise<void> {
     'server.ssl.key-store-password': 'axonserver',
     'server.ssl.key-alias': 'axonserver'
   }
-  await tls.start(portConfigs(settingsFrom(settings, directory)))
+  await tls.start(portConfigs(createSettings(settings, directory)))
 
   const listen = async (port: TlsPort) => {
     const accepted: TLSSocket[] = []

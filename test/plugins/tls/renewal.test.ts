@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { issueCertificate } from '../../../plugins/tls/certificates/issue.js'
 import { tlsHealth, tlsMetrics } from '../../../plugins/tls/expiry.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
-import { settingsFrom } from '../../../src/kernel/config/index.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { eventually, frame, recorder, request, serve } from '../grpc/fixture.js'
@@ -27,7 +27,7 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
     log: { ...silentLogger, warn: note, info: note },
     checkIntervalMs: 20
   })
-  const settings = settingsFrom(
+  const settings = createSettings(
     {
       'axoniq.axonserver.hostname': 'localhost',
       [`${ssl}.enabled`]: true,

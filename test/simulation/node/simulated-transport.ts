@@ -1,6 +1,6 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/ports.js'
 import { FrameAssembler, packFrames } from '../../../src/consensus/wire/index.js'
-import { FrameKind, openFrame } from '../../../src/peers/index.js'
+import { FrameKind, parseFrameHeader } from '../../../src/peers/index.js'
 import { checkMessage } from '../invariants/message-checks.js'
 import { connectPipe } from './peer-pipe.js'
 import type { SimulatedProcess } from './simulated-process.js'
@@ -60,7 +60,7 @@ const LATER_FRAME = 0x1f
 const LATER_SECTION = Buffer.from([9, 0, 0, 0, 3, 1, 2, 3])
 
 function ofLaterVersion(frame: Buffer): Buffer {
-  const isOfMessages = openFrame(frame).kind === FrameKind.messages
+  const isOfMessages = parseFrameHeader(frame).kind === FrameKind.messages
   const later = Buffer.concat(isOfMessages ? [frame, LATER_SECTION] : [frame])
   later[0] = LATER_FRAME
   return later
@@ -71,7 +71,7 @@ function encoded(messages: readonly GroupMessage[], version: number): () => Grou
   return () => {
     const assembler = new FrameAssembler({ messageBytesMax: 1024 * 1024 })
     return frames.flatMap(frame => {
-      const { kind, body } = openFrame(frame)
+      const { kind, body } = parseFrameHeader(frame)
       if (kind === FrameKind.messages) return assembler.messages(body, frame)
       const whole = assembler.chunk(body)
       return whole === undefined ? [] : [whole]

@@ -1,6 +1,6 @@
 import type { CommittedEntry, StateMachine, StateTransfer } from '../../../src/consensus/ports.js'
 import { readEventFrames } from '../../../src/eventstore/features/aggregates/append-entry.js'
-import { decodeAppendIfEvents } from '../../../src/eventstore/features/dcb/dcb-entries.js'
+import { decodeConditionalAppendEvents } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import type { SimulatedGroup } from './simulated-group.js'
 import { NEWEST_VERSION, type SimulatedProcess } from './simulated-process.js'
@@ -53,7 +53,11 @@ function sawApply(
   const events =
     appended === undefined
       ? []
-      : [...iterateEvents(isDcb ? decodeAppendIfEvents(entry.data).frames : readEventFrames(entry.data))]
+      : [
+          ...iterateEvents(
+            isDcb ? decodeConditionalAppendEvents(entry.data).frames : readEventFrames(entry.data)
+          )
+        ]
   process.world.applied(
     group,
     events.map(event => group.reader.read(event))

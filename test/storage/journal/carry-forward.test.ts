@@ -78,7 +78,7 @@ for (const [name, log] of Object.entries({ short: SHORT, long: LONG })) {
     for (let operation = 1, isDone = false; !isDone; operation++) {
       const { fs, journal } = await withStuckLog(log, operation)
       const before = await stateOf(journal)
-      fs.stopAfter(operation)
+      fs.crashAfter(operation)
       isDone = await journal
         .beginErasure()
         .then(erases, () => false)

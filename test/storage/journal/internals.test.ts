@@ -4,7 +4,7 @@ import t from 'tap'
 import { type FileSystem, type OpenFile, StorageFullError } from '../../../src/storage/index.js'
 import { BlockWriter, encodedBytesMax } from '../../../src/storage/journal/block-format.js'
 import { JournalBlockReader } from '../../../src/storage/journal/block-reader.js'
-import { RECORD_SERIAL_AT } from '../../../src/storage/journal/record-format.js'
+import { RECORD_SERIAL_OFFSET } from '../../../src/storage/journal/record-format.js'
 import { RunList } from '../../../src/storage/journal/run-list.js'
 import { TailRing } from '../../../src/storage/journal/tail-ring.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
@@ -149,7 +149,7 @@ t.test('a search finds the next record after a position, wherever it starts in a
       const writer = new BlockWriter(serial, 0, Buffer.alloc(lengths.length * encodedBytesMax(9000)))
       const positions = lengths.map(length => {
         const record = Buffer.alloc(length, 1)
-        record.writeUInt32BE(serial, RECORD_SERIAL_AT)
+        record.writeUInt32BE(serial, RECORD_SERIAL_OFFSET)
         return writer.record(record).position
       })
       const reader = new JournalBlockReader(serial, writer.bytes)

@@ -408,7 +408,7 @@ t.test(
       const confirmed = [0, 0, 0]
       const sent = [0, 0, 0]
       for (let life = 0; life < 3; life++) {
-        fs.stopAfter(1 + random.below(40))
+        fs.crashAfter(1 + random.below(40))
         try {
           const { journal } = journalOn(fs, { fileBytes: 40_000, reserveBytes: 1000 })
           await journal.open(NO_CHECKPOINTS)

@@ -80,7 +80,7 @@ async function runUntilCrash(
   operations: number,
   life: () => Promise<void>
 ): Promise<boolean> {
-  fs.stopAfter(operations)
+  fs.crashAfter(operations)
   const isDone = await life().then(
     () => true,
     (error: Error) => {

@@ -61,7 +61,7 @@ t.test('after a power failure at any point, all events below the checkpoint are 
     for (let at = 1; ; at++) {
       const disk = new FaultyFileSystem({ seed: seed * 1000 + at })
       const memory: Memory = { model: new Model(), checkpoint: undefined }
-      disk.stopAfter(at)
+      disk.crashAfter(at)
       const finished = await work(disk.attach(), memory, new SeededRandom(seed)).then(
         () => true,
         error => {

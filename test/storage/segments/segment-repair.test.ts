@@ -289,7 +289,7 @@ t.test('a power failure at any step of a repair leaves a file that the next repa
     const at = await checkpoint(own!.segments)
     own!.disk.flipBit(fileOf(0), 100, 0)
     await scrub(own!)
-    own!.disk.stopAfter(steps)
+    own!.disk.crashAfter(steps)
     const sources = [other!.segments.integrity.source]
     isDone = await own!.segments.integrity.repair(0, sources, noSummaries).then(
       () => true,

@@ -32,7 +32,7 @@ t.test(
         () => {}
       )
       let deletedBefore = 0
-      disk.stopAfter(step)
+      disk.crashAfter(step)
       try {
         for (const summary of full) await retention.offload(summary, ATTESTED, () => true)
         await retention.fetch(full[2]!)

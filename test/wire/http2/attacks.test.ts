@@ -1,8 +1,8 @@
 import t from 'tap'
 import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
 import {
+  type ConnectionCloseReason,
   type ConnectionOptions,
-  type EndReason,
   type Http2Stream,
   MemoryBudget,
   type RefusalReason
@@ -22,7 +22,7 @@ const open = (index: number): Buffer => frame(1, 4, streamId(index), postRequest
 
 interface Attack {
   readonly bytes: () => Buffer
-  readonly ends: EndReason
+  readonly ends: ConnectionCloseReason
   /** If true, the attacker does not read what the server sends. */
   readonly stopsReading?: boolean
 }
@@ -162,8 +162,8 @@ t.test('open requests share a memory budget with a guaranteed minimum per connec
   const other = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
   other.send(open(0), open(1))
   t.equal(other.connection.openStreams, 2)
-  hoarder.connection.lost()
-  other.connection.lost()
+  hoarder.connection.onSocketClosed()
+  other.connection.onSocketClosed()
   t.equal(memory.bytes, 0, 'all memory is released')
   t.end()
 })
@@ -222,7 +222,7 @@ t.test('refuses an already open request if memory has run out by the time its bo
   for (let index = 0; index < 100; index++) hoarder.send(frame(0, 1, streamId(index), Buffer.alloc(1)))
   t.equal(responses, 12, 'about a megabyte of responses is accepted')
   t.equal(shared.counters.refused.memory, 88)
-  hoarder.connection.lost()
+  hoarder.connection.onSocketClosed()
   t.equal(memory.bytes, 0, 'all memory is released')
   t.end()
 })
@@ -268,7 +268,7 @@ t.test(
     t.notOk(lasting.isEnded, 'below the ceiling, a client has time to read')
     memory.tick(2000)
     t.same([lasting.isEnded, modest.isEnded, shared.counters.ended.memory], [true, false, 2])
-    for (const socket of [large, modest, lasting]) socket.connection.lost()
+    for (const socket of [large, modest, lasting]) socket.connection.onSocketClosed()
     t.same([memory.bytes, memory.consumers.size], [0, 0])
   }
 )

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { Liveness } from '../../../src/wire/http2/liveness.js'
+import { KeepaliveMonitor } from '../../../src/wire/http2/keepalive-monitor.js'
 
 const options = { keepAliveMs: 1000, keepAliveTimeoutMs: 2000, prefaceTimeoutMs: 500 }
 
 /** Runs a check every 100 ms until the connection must be closed, and returns the results with their times. */
-function runChecks(liveness: Liveness, fromMs: number, untilMs: number): string[] {
+function runChecks(liveness: KeepaliveMonitor, fromMs: number, untilMs: number): string[] {
   const found: string[] = []
   for (let nowMs = fromMs + 100; nowMs <= untilMs; nowMs += 100) {
     const action = liveness.check(nowMs)
@@ -15,14 +15,14 @@ function runChecks(liveness: Liveness, fromMs: number, untilMs: number): string[
 }
 
 t.test('pings an idle client, and disconnects it if it does not respond', t => {
-  const liveness = new Liveness(options, 0)
+  const liveness = new KeepaliveMonitor(options, 0)
   liveness.hasPreface = true
   t.strictSame(runChecks(liveness, 0, 10_000), ['1000 ping', '3100 silence'])
   t.end()
 })
 
 t.test('any data from the client counts as a response', t => {
-  const liveness = new Liveness(options, 0)
+  const liveness = new KeepaliveMonitor(options, 0)
   liveness.hasPreface = true
   t.strictSame(runChecks(liveness, 0, 2900), ['1000 ping'])
   liveness.hasReceived = true
@@ -31,14 +31,14 @@ t.test('any data from the client counts as a response', t => {
 })
 
 t.test('disconnects a client that does not send the preface, even if it sends other data', t => {
-  const liveness = new Liveness(options, 0)
+  const liveness = new KeepaliveMonitor(options, 0)
   liveness.hasReceived = true
   t.strictSame(runChecks(liveness, 0, 10_000), ['600 greeting'])
   t.end()
 })
 
 t.test('a pause of the server process does not count as client idle time', t => {
-  const liveness = new Liveness({ ...options, prefaceTimeoutMs: 100 }, 0)
+  const liveness = new KeepaliveMonitor({ ...options, prefaceTimeoutMs: 100 }, 0)
   t.equal(liveness.check(60_000), undefined)
   t.equal(liveness.check(60_001), undefined)
   liveness.hasReceived = true

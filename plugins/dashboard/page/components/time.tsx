@@ -45,14 +45,14 @@ export function isUtc(): boolean {
 }
 
 /** Formats a timestamp in the selected time zone as a `datetime-local` input value, such as `2030-01-31T14:03:00`. */
-export function wallClock(ms: number): string {
+export function toDateTimeInputValue(ms: number): string {
   const offsetMs = isUtc() ? 0 : new Date(ms).getTimezoneOffset() * 60_000
   return new Date(ms - offsetMs).toJSON()?.slice(0, -5) ?? ''
 }
 
 function absolute(ms: number, nowMs: number): string {
-  const [day, time] = wallClock(ms).split('T')
-  return `${wallClock(nowMs).startsWith(day!) ? '' : `${day} `}${time}${isUtc() ? ' UTC' : ''}`
+  const [day, time] = toDateTimeInputValue(ms).split('T')
+  return `${toDateTimeInputValue(nowMs).startsWith(day!) ? '' : `${day} `}${time}${isUtc() ? ' UTC' : ''}`
 }
 
 function relative(ageMs: number): string {

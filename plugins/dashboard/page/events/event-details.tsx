@@ -4,9 +4,9 @@ import { Button, DescriptionList, ErrorMessage, Heading } from '../components/la
 import { ScrollPanel, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { formatBytes, MISSING } from '../format.js'
-import { link, navigate, queryText, route, updateParameters } from '../route.js'
+import { encodeQueryString, link, navigate, route, updateParameters } from '../route.js'
 import { useJson } from '../server.js'
-import { decodeBase64, FORMATS, guessFormat, payloadText } from './payload-text.js'
+import { decodeBase64, FORMATS, formatPayload, guessFormat } from './payload-text.js'
 import { quote } from './query-text.js'
 
 /** Number of payload bytes shown initially. A browser needs seconds to lay out a megabyte of text. */
@@ -21,7 +21,7 @@ interface EventDetailsProps {
 /** Shows a single event. `at` is its token, or its sequence number if `aggregate` is set. */
 export function EventDetails({ context, aggregate, at }: EventDetailsProps) {
   const { value: page, error } = useJson<EventPage>(
-    `internal/dashboard/events?${queryText({ context, aggregate, from: at, count: 1 })}`
+    `internal/dashboard/events?${encodeQueryString({ context, aggregate, from: at, count: 1 })}`
   )
   const event = page?.events[0]
   const position = Number(at)
@@ -109,7 +109,7 @@ function Payload({ event }: { event: StoredEvent }) {
   const shown = useMemo(() => (showsAll ? payload : payload.subarray(0, FIRST_BYTES)), [payload, showsAll])
   const format =
     FORMATS.find(name => name === route.value.parameters.as) ?? guessFormat(payload.subarray(0, FIRST_BYTES))
-  const text = useMemo(() => payloadText(shown, format), [shown, format])
+  const text = useMemo(() => formatPayload(shown, format), [shown, format])
   return (
     <div class="block">
       <div class="heading">

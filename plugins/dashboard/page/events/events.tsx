@@ -3,13 +3,13 @@ import type { EventPage, State, StoredEvent } from '../../state.js'
 import { Field, submittedValues } from '../components/form.js'
 import { Button, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { isUtc, Time, wallClock } from '../components/time.js'
+import { isUtc, Time, toDateTimeInputValue } from '../components/time.js'
 import { formatBytes, MISSING, shorten } from '../format.js'
-import { link, navigate, queryText, route } from '../route.js'
+import { encodeQueryString, link, navigate, route } from '../route.js'
 import { useJson } from '../server.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
 import { EventDetails, relatedLinks } from './event-details.js'
-import { decodeBase64, guessFormat, payloadText } from './payload-text.js'
+import { decodeBase64, formatPayload, guessFormat } from './payload-text.js'
 import { quote } from './query-text.js'
 
 const COUNT = 25
@@ -19,7 +19,7 @@ export function Events({ state }: { state: State }) {
   const context = selectedContext(state)
   const { aggregate, at } = route.value.parameters
   if (context === undefined) return <ContextNotFound />
-  const key = queryText({ context, aggregate })
+  const key = encodeQueryString({ context, aggregate })
   if (at !== undefined) return <EventDetails key={key} context={context} aggregate={aggregate} at={at} />
   return (
     <>
@@ -42,7 +42,7 @@ function Filters({ state }: { state: State }) {
         name="time"
         type="datetime-local"
         step="1"
-        defaultValue={wallClock(Number(since))}
+        defaultValue={toDateTimeInputValue(Number(since))}
       />
       <Field label="From token" name="token" type="number" min="0" defaultValue={token} />
       <button type="submit" class="primary">
@@ -70,7 +70,13 @@ function browse(event: Event): void {
 function EventList({ context }: { context: string }) {
   const { aggregate, token, sequence, since } = route.value.parameters
   const [reloads, setReloads] = useState(0)
-  const query = queryText({ context, aggregate, from: aggregate ? sequence : token, since, count: COUNT })
+  const query = encodeQueryString({
+    context,
+    aggregate,
+    from: aggregate ? sequence : token,
+    since,
+    count: COUNT
+  })
   const { value: page, error } = useJson<EventPage>(`internal/dashboard/events?${query}`, reloads)
   if (page === undefined) return error ? <ErrorMessage message={error} /> : <p class="empty">Loading…</p>
   const { events, firstPosition, lastPosition } = page
@@ -118,5 +124,5 @@ function EventList({ context }: { context: string }) {
 
 function preview({ payloadBase64 }: StoredEvent): string {
   const payload = decodeBase64(payloadBase64)
-  return guessFormat(payload) === 'Hex' ? '(binary)' : shorten(payloadText(payload, 'Text'), 100) || MISSING
+  return guessFormat(payload) === 'Hex' ? '(binary)' : shorten(formatPayload(payload, 'Text'), 100) || MISSING
 }

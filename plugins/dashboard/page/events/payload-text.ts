@@ -21,7 +21,7 @@ export function guessFormat(payload: Uint8Array): Format {
  * Formats a payload for display. It changes only whitespace and parses no values, so 64-bit numbers stay exact and malformed documents
  * remain readable.
  */
-export function payloadText(payload: Uint8Array, format: Format): string {
+export function formatPayload(payload: Uint8Array, format: Format): string {
   if (format === 'Hex') return hexDump(payload)
   const text = new TextDecoder().decode(payload)
   if (format !== guessFormat(payload)) return text

@@ -5,7 +5,7 @@ import { Button, DescriptionList, ErrorMessage, Heading, TypeName } from '../com
 import { type Column, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { formatCount, MISSING, shorten } from '../format.js'
-import { link, navigate, queryText, route } from '../route.js'
+import { encodeQueryString, link, navigate, route } from '../route.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
 import { tagLinks } from './event-details.js'
 import { completions, toQuery } from './query-text.js'
@@ -77,7 +77,7 @@ export function Search({ state }: { state: State }) {
         />
       ) : (
         <Matches
-          key={queryText({ context, query, live, repeats })}
+          key={encodeQueryString({ context, query, live, repeats })}
           context={context}
           query={toQuery(query)}
           isLive={live !== undefined}
@@ -89,7 +89,10 @@ export function Search({ state }: { state: State }) {
 
 function Matches({ context, query, isLive }: { context: string; query: string; isLive: boolean }) {
   const [isStopped, setStopped] = useState(false)
-  const { columns, rows, phase, error } = useSearch(queryText({ context, query }), { isLive, isStopped })
+  const { columns, rows, phase, error } = useSearch(encodeQueryString({ context, query }), {
+    isLive,
+    isStopped
+  })
   const areEvents =
     MINOR_COLUMNS.every(name => columns.includes(name)) && !/\b(select|groupby)\s*\(/i.test(query)
   const ended = isStopped || isLive || error ? 'Stopped' : 'Done'

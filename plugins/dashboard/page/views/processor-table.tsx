@@ -30,7 +30,7 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
             </>
           )
         },
-        { title: 'State', cell: processorStatus },
+        { title: 'State', cell: renderProcessorStatus },
         { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : MISSING) },
         { title: 'Events behind', value: row => row.behindEvents },
         { title: 'Time behind', value: row => row.behindMs, format: formatDuration }
@@ -43,7 +43,7 @@ export function processorLink({ name, context, tokenStoreIdentifier }: Processor
   return <a href={link('processors', { name, context, store: tokenStoreIdentifier })}>{name}</a>
 }
 
-export function processorStatus(processor: Processor) {
+export function renderProcessorStatus(processor: Processor) {
   const { isInError, isStreaming, canPause, canPlay, warnings, segments } = processor
   if (isInError) return <Status is="broken">Error</Status>
   if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partially paused' : 'Paused'}</Status>

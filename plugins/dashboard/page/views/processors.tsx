@@ -5,9 +5,9 @@ import { Select } from '../components/form.js'
 import { Heading, NotFound, Status, Tile, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatDuration, formatNames, formatNumber } from '../format.js'
-import { type Parameters, queryText, route } from '../route.js'
+import { encodeQueryString, type Parameters, route } from '../route.js'
 import { sendChange, url } from '../server.js'
-import { ProcessorTable, processorStatus, SegmentBar } from './processor-table.js'
+import { ProcessorTable, renderProcessorStatus, SegmentBar } from './processor-table.js'
 
 /** Shows all event processors, or the one named in the URL. */
 export function Processors({ state }: { state: State }) {
@@ -49,7 +49,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
   const balance = (method: string, path: string, strategy: string) =>
     sendChange(
       method,
-      url`v1/processors/${name}/${path}?` + queryText({ context, tokenStoreIdentifier, strategy })
+      url`v1/processors/${name}/${path}?` + encodeQueryString({ context, tokenStoreIdentifier, strategy })
     )
   return (
     <>
@@ -77,7 +77,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
         )}
       </Heading>
       <div class="tiles">
-        <Tile label="State" value={processorStatus(processor)} />
+        <Tile label="State" value={renderProcessorStatus(processor)} />
         <Tile label="Events behind" value={formatNumber(processor.behindEvents)} />
         <Tile label="Time behind" value={formatDuration(processor.behindMs)} />
         {processor.isStreaming && <Tile label="Balancing" value={isKeptBalanced ? 'Automatic' : 'Manual'} />}
@@ -157,6 +157,6 @@ function instruct(
   const path = url`v1/components/${applications[0] || '-'}/processors/${name}`
   return sendChange(
     'PATCH',
-    `${path}/${instruction}?${queryText({ context, tokenStoreIdentifier, ...more })}`
+    `${path}/${instruction}?${encodeQueryString({ context, tokenStoreIdentifier, ...more })}`
   )
 }

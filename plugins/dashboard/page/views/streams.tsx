@@ -4,7 +4,7 @@ import { Field } from '../components/form.js'
 import { DescriptionList, Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatNumber, MISSING } from '../format.js'
-import { link, queryText, route } from '../route.js'
+import { encodeQueryString, link, route } from '../route.js'
 import { sendChange, url } from '../server.js'
 
 /** Shows all persistent streams, or the one named in the URL. */
@@ -89,7 +89,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         label="Change segments"
         title={`Segments of ${id}`}
         submit="Save"
-        run={({ segments }) => sendChange('PATCH', `${path}?${queryText({ context, segments })}`)}
+        run={({ segments }) => sendChange('PATCH', `${path}?${encodeQueryString({ context, segments })}`)}
       >
         <Field
           label="Number of segments"
@@ -105,7 +105,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         title={`Reset ${id}`}
         submit="Reset stream"
         confirm={id}
-        run={({ to }) => sendChange('POST', `${path}/reset?${queryText({ context, to })}`)}
+        run={({ to }) => sendChange('POST', `${path}/reset?${encodeQueryString({ context, to })}`)}
       >
         <p>Moving back redelivers events, marked as a replay. Moving forward skips events.</p>
         <Field
@@ -120,7 +120,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         title={`Delete ${id}`}
         submit="Delete stream"
         confirm={id}
-        run={() => sendChange('DELETE', `${path}?${queryText({ context })}`)}
+        run={() => sendChange('DELETE', `${path}?${encodeQueryString({ context })}`)}
       >
         <p>
           Its positions will be lost, and its clients will receive no more events. An application recreates

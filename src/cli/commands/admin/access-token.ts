@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { bareHost, lookupAddresses } from '../../../kernel/index.js'
+import { lookupAddresses, stripIpv6Brackets } from '../../../kernel/index.js'
 
 /** The system token file. A server writes it if access control is enabled, and commands that run in the server's directory use it. */
 const TOKEN_FILE = 'security/.token'
@@ -26,7 +26,7 @@ export async function isThisMachine(host: string): Promise<boolean> {
   own.addAddress('::1', 'ipv6')
   for (const { address } of Object.values(networkInterfaces()).flatMap(found => found ?? []))
     own.addAddress(address, familyOf(address))
-  const found = await lookupAddresses(bareHost(host)).catch(() => [])
+  const found = await lookupAddresses(stripIpv6Brackets(host)).catch(() => [])
   return found.length > 0 && found.every(({ address }) => own.check(address, familyOf(address)))
 }
 

@@ -9,7 +9,7 @@ import {
   NODE_OPTION,
   PRESERVE_OPTION,
   parseMembers,
-  preserveQueryString,
+  preserveEventStoreQuery,
   ROLE_OPTION,
   removeMember
 } from './members.js'
@@ -100,7 +100,7 @@ export const deleteContext: AdminCommand = {
   run: async (args, client) => {
     const name = args.required('context')
     await confirmName(args, name, `This deletes the context ${name}. ${describeEventDeletion(args)}`)
-    await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${preserveQueryString(args)}`)
+    await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${preserveEventStoreQuery(args)}`)
   }
 }
 

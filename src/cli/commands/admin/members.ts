@@ -65,7 +65,7 @@ export async function addMember(path: string, name: string, args: ParsedArgument
 
 /** Like `addMember`, but removes the node. */
 export async function removeMember(path: string, name: string, args: ParsedArguments, client: AdminClient) {
-  await client.change('DELETE', memberPath(path, name, args) + preserveQueryString(args))
+  await client.change('DELETE', memberPath(path, name, args) + preserveEventStoreQuery(args))
   return ''
 }
 
@@ -80,7 +80,7 @@ export function queryString(values: Readonly<Record<string, string | undefined>>
 }
 
 /** Returns the query string for `--preserve-event-store`. */
-export function preserveQueryString(args: ParsedArguments): string {
+export function preserveEventStoreQuery(args: ParsedArguments): string {
   return queryString({ preserveEventStore: args.has('preserve-event-store') ? 'true' : undefined })
 }
 

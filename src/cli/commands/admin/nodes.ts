@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { JoinClusterBody } from '../../../api/index.js'
-import { ADDRESS_FORMS, parseAddress } from '../../../kernel/index.js'
+import { ADDRESS_FORMATS, parseAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { HttpStatusError } from './admin-client.js'
 import { queryString } from './members.js'
@@ -53,7 +53,7 @@ export const registerNode: AdminCommand = {
     if (context !== undefined && noContexts) throw new Error('-c and --no-contexts are mutually exclusive')
     const written = args.required('internal-host')
     const address = parseAddress(written)
-    if (address === undefined) throw new Error(`-h must be ${ADDRESS_FORMS}, not "${written}"`)
+    if (address === undefined) throw new Error(`-h must be ${ADDRESS_FORMATS}, not "${written}"`)
     const port = args.text('internal-port') ?? String(address.port ?? INTERNAL_PORT)
     if (!/^\d+$/.test(port)) throw new Error(`"${port}" is not a valid port number`)
     if (address.port !== undefined && address.port !== Number(port))

@@ -5,7 +5,7 @@ import { fittedTable } from './table.js'
 type LaggingProcessor = ReturnType<typeof withLag>
 
 /** Adds `lag` to each processor and segment: the number of events after its position, or null if unknown. */
-export async function fetchLags(
+export async function addProcessorLag(
   processors: readonly ProcessorJson[],
   client: AdminClient
 ): Promise<LaggingProcessor[]> {

@@ -1,4 +1,4 @@
-import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
+import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
 import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { promptForName, YES_OPTION } from './confirm-name.js'
@@ -32,7 +32,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
         as: args.required('as')
       })
       if (client.isJson) return `${response}\n`
-      const restored = JSON.parse(response) as RestoredEntry
+      const restored = JSON.parse(response) as QuarantineRestoreResult
       const { context, dcb, events, hasState } = restored
       const without = hasState
         ? ''
@@ -61,7 +61,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
 ]
 
 /** Returns the options for the suggested `register-context` command. It must go to an admin node, and name any other node with -n. */
-function targetOptions({ node, adminNode }: RestoredEntry, server: string): string {
+function targetOptions({ node, adminNode }: QuarantineRestoreResult, server: string): string {
   if (adminNode === undefined) return `-S ${server}`
   const { protocol, pathname } = new URL(server)
   return `-n ${node} -S ${protocol}//${formatAddress(adminNode.host, adminNode.httpPort)}${pathname.replace(/\/$/, '')}`

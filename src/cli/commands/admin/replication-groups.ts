@@ -9,7 +9,7 @@ import {
   NODE_OPTION,
   PRESERVE_OPTION,
   parseMembers,
-  preserveQueryString,
+  preserveEventStoreQuery,
   queryString,
   ROLE_OPTION,
   removeMember
@@ -67,7 +67,7 @@ export const deleteReplicationGroup: AdminCommand = {
     )
     await client.change(
       'DELETE',
-      `/v1/replicationgroups/${encodeURIComponent(name)}${preserveQueryString(args)}`
+      `/v1/replicationgroups/${encodeURIComponent(name)}${preserveEventStoreQuery(args)}`
     )
   }
 }

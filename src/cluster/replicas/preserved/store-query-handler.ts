@@ -1,17 +1,17 @@
 import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
 import {
-  findStamp,
+  findTransactionStamp,
   OfflineSegments,
-  readStampFromHeader,
+  readTransactionStamp,
   StorageCorruptionError
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { ComponentOptions } from '../../metadata/component-options.js'
 import type {
-  HistoryRequest,
-  HistoryResponse,
   PreservedStoreRequest,
-  PreservedStoreResponse
+  PreservedStoreResponse,
+  TransactionLookupRequest,
+  TransactionLookupResponse
 } from '../../rpc/protocol.js'
 
 export interface StoreQueryHandlerOptions extends ComponentOptions {
@@ -43,7 +43,7 @@ export class StoreQueryHandler {
   }
 
   /** Returns the replica's next token. If the replica has the event at `token`, also returns the stamp that identifies its transaction. */
-  async history({ name, group, token }: HistoryRequest): Promise<HistoryResponse> {
+  async history({ name, group, token }: TransactionLookupRequest): Promise<TransactionLookupResponse> {
     const { eventStore, sequencer } = this.options
     await sequencer.readBarrier?.(group)
     const { segments, options } = eventStore.get(name).state
@@ -51,7 +51,7 @@ export class StoreQueryHandler {
     if (token < firstToken || token >= nextToken) return { nextToken }
     const active = segments.summaries().at(-1)!
     await segments.flush()
-    const stamp = await findStamp(token, visit =>
+    const stamp = await findTransactionStamp(token, visit =>
       token >= active.segment
         ? new OfflineSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
@@ -59,7 +59,7 @@ export class StoreQueryHandler {
       // If the record is corrupt, fall back to its header. Failing here could cause a deadlock: the caller could not rejoin, but the repair
       // or --accept-loss may need the caller to take part.
       if (!(error instanceof StorageCorruptionError)) throw error
-      const found = await readStampFromHeader(segments.integrity.source, segments.segmentOf(token), token)
+      const found = await readTransactionStamp(segments.integrity.source, segments.segmentOf(token), token)
       if (found === undefined) throw error
       return found
     })

@@ -3,7 +3,7 @@ import type { Member } from '../../../consensus/index.js'
 import { appendAwareThrottle, type ContextStore, findPlaceholderTokens } from '../../../eventstore/index.js'
 import { Mutex, reasonOf } from '../../../kernel/index.js'
 import {
-  findStamp,
+  findTransactionStamp,
   OfflineSegments,
   StorageCorruptionError,
   type TransactionRecord
@@ -22,7 +22,7 @@ class PlaceholderError extends Error {}
  * Returns the members that must retain all events of a context. If there is a SECONDARY, primaries are excluded, because they offload their
  * old events.
  */
-export function archivingMembers(members: readonly Member[]): Member[] {
+export function fullHistoryMembers(members: readonly Member[]): Member[] {
   const hasSecondary = members.some(({ role }) => role === 'SECONDARY')
   return members.filter(({ role }) => storesEvents(role) && !(hasSecondary && role === 'PRIMARY'))
 }
@@ -76,13 +76,13 @@ export class Attester {
       eventStore.find(now)?.state !== state
     )
       throw new Error("the context's membership is changing")
-    const required = Math.min(ATTESTATIONS_MAX, archivingMembers(metadata().membersOf(now)).length)
+    const required = Math.min(ATTESTATIONS_MAX, fullHistoryMembers(metadata().membersOf(now)).length)
     return { attestation: { node: this.#requireArchivingMember(now).node, revision, required } }
   }
 
   #requireArchivingMember(record: ContextRecord): Member {
     const { self, members = [] } = this.options.consensus.membershipOf(record.group) ?? {}
-    const own = archivingMembers(this.options.metadata().membersOf(record)).find(({ id }) => id === self)
+    const own = fullHistoryMembers(this.options.metadata().membersOf(record)).find(({ id }) => id === self)
     if (own === undefined || !members.some(({ id }) => id === self))
       throw new Error('it is not a member that must retain all events')
     return own
@@ -121,7 +121,9 @@ export class Attester {
     // If two replicas have the same transaction at the same log position, their histories are identical up to that point (Raft §5.3).
     const holder = summaries.findLast(({ segment }) => segment < to)
     const own =
-      holder && to > segments.firstToken && (await findStamp(to - 1, visit => files.scan(holder, visit)))
+      holder &&
+      to > segments.firstToken &&
+      (await findTransactionStamp(to - 1, visit => files.scan(holder, visit)))
     if (!own) throw new Error('retention has deleted these events, so they cannot be compared')
     if (!isDeepStrictEqual(own, last)) throw new Error(`it has a different event at token ${to - 1}`)
   }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
+import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
 import type { QuarantinedEvents, QuarantinedRange, QuarantineEntry } from '../../../eventstore/index.js'
 import { DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
@@ -8,7 +8,7 @@ import { ServerError } from '../../../wire/index.js'
 import type { ComponentOptions } from '../../metadata/component-options.js'
 import { checkName } from '../../metadata/names.js'
 import type { AttestRequest, AttestResponse, ContextFailure } from '../../rpc/protocol.js'
-import { archivingMembers } from './attester.js'
+import { fullHistoryMembers } from './attester.js'
 
 export interface QuarantineManagerOptions extends ComponentOptions {
   /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
@@ -107,7 +107,7 @@ export class QuarantineManager {
    * Restores an entry, so that the next context created with the name `context` starts from it. Rejects in the same cases as `purge`. Also
    * rejects with AXONIQ-1304 if the name is in use, and with AXONIQ-9000 if the entry is corrupt or incomplete.
    */
-  async restore(id: string, context: string): Promise<RestoredEntry> {
+  async restore(id: string, context: string): Promise<QuarantineRestoreResult> {
     const { metadata, eventStore, log } = this.options
     checkName(context)
     const state = await this.#find(id)
@@ -134,7 +134,7 @@ export class QuarantineManager {
     })
   }
 
-  #adminNode(): RestoredEntry['adminNode'] {
+  #adminNode(): QuarantineRestoreResult['adminNode'] {
     const { node: self, connected } = this.options
     const metadata = this.options.metadata()
     if (!metadata.nodes.some(({ name }) => name === self)) return undefined
@@ -262,7 +262,7 @@ export class QuarantineManager {
       return { cluster: entry.cluster!, nodes: entry.peers ?? [] }
     return {
       cluster: metadata.cluster!,
-      nodes: archivingMembers(metadata.membersOf(record)).map(({ node }) => node)
+      nodes: fullHistoryMembers(metadata.membersOf(record)).map(({ node }) => node)
     }
   }
 

@@ -93,7 +93,7 @@ export class AppliedState {
   }
 
   /** Applies a configuration entry to the core only. The installed state already includes the change, but the core may not have it. */
-  passConfiguration(entry: Entry): void {
+  applyConfigurationToCore(entry: Entry): void {
     this.deps.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
   }
 

@@ -6,7 +6,7 @@ import type { AppliedState } from './applied-state.js'
 export interface ApplierDeps {
   readonly state: Pick<
     AppliedState,
-    'index' | 'configure' | 'passConfiguration' | 'entryApplied' | 'batchApplied' | 'applyFailed'
+    'index' | 'configure' | 'applyConfigurationToCore' | 'entryApplied' | 'batchApplied' | 'applyFailed'
   >
   readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endBatch' | 'needsDurableCommit'>
   /** Persists the commit index. Returns undefined if `index` is already durably committed, or else a promise to await before retrying. */
@@ -84,7 +84,7 @@ export class Applier implements ApplyTask {
   }
 
   #skip(entry: Entry): void {
-    if (entry.kind !== EntryKind.normal) this.deps.state.passConfiguration(entry)
+    if (entry.kind !== EntryKind.normal) this.deps.state.applyConfigurationToCore(entry)
     this.#isPrepared = false
     this.#position++
   }

@@ -3,7 +3,7 @@ import type { Index, SoftState } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
 import { AppliedState, applyFeatureVersion } from '../apply/applied-state.js'
 import { Applier } from '../apply/applier.js'
-import { StateComparison } from '../apply/state-comparison.js'
+import { StateDigestSender } from '../apply/state-digest-sender.js'
 import type { GroupFailedError } from '../errors.js'
 import { ForkGuard } from '../history/fork-guard.js'
 import { Leadership } from '../leadership/leadership.js'
@@ -173,7 +173,7 @@ export function createComponents(
   const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
   const preferredLeader = new PreferredLeader({ replica, peers, timing })
   const metadataProposer = new MetadataProposer({ replica, machine, peers, disks, logger })
-  const stateComparison = new StateComparison({ replica, machine, sender })
+  const stateComparison = new StateDigestSender({ replica, machine, sender })
   const membershipChange = new MembershipChange({
     replica,
     peers,

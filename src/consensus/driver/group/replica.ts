@@ -95,7 +95,7 @@ export class Replica {
   }
 
   /** Whether reads can skip the barrier: this node is the sole voter and leader, and has applied an entry from its current term. */
-  get isCurrent(): boolean {
+  get canSkipReadBarrier(): boolean {
     const { raft } = this.core
     return this.isSoleVoter && this.isLeader && this.applied.term === raft.term
   }

@@ -106,7 +106,7 @@ export class History {
   }
 
   /** Returns the highest index in `term` for which a digest survives compaction, or undefined if no entry of `term` is applied yet. */
-  lastRememberedIn(term: Term): Index | undefined {
+  lastRetainedDigestIndex(term: Term): Index | undefined {
     const first = this.#terms.findLast(([other]) => other === term)?.[1]
     return first === undefined ? undefined : Math.min(first + DIGESTS_PER_TERM - 1, this.#lastIndex)
   }

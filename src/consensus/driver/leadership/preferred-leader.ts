@@ -28,7 +28,7 @@ export class PreferredLeader {
   find(nowMs: number): string | undefined {
     const { replica, timing } = this.deps
     this.#noteLeader(replica.core.raft.leader, nowMs)
-    const candidate = replica.isLeader ? this.#betterMember(this.#committedBefore) : undefined
+    const candidate = replica.isLeader ? this.#higherPriorityMember(this.#committedBefore) : undefined
     this.#committedBefore = replica.core.raft.log.committed
     if (candidate !== this.#candidate) {
       this.#candidate = candidate
@@ -55,7 +55,7 @@ export class PreferredLeader {
   }
 
   /** A member counts as caught up if it has the entries committed at the previous check. Under load, none has the very latest entry. */
-  #betterMember(committedBefore: Index): string | undefined {
+  #higherPriorityMember(committedBefore: Index): string | undefined {
     const { replica, peers } = this.deps
     const { tracker } = replica.core.raft
     const own = memberById(replica.membership, replica.membership.self)?.priority ?? 0

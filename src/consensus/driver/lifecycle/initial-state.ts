@@ -22,7 +22,7 @@ import {
   isConfChange,
   isEmptyConf,
   singleNodeMembership,
-  withGate
+  withCommitGate
 } from '../members/membership.js'
 import type { Limits } from '../options.js'
 
@@ -99,7 +99,7 @@ function newGroup(
   position: GroupPosition,
   { log, node }: InitialStateDeps
 ): Omit<InitialState, 'history'> {
-  const membership = withGate(position.membership ?? singleNodeMembership(node))
+  const membership = withCommitGate(position.membership ?? singleNodeMembership(node))
   const stored = log.hardState(group) ?? EMPTY_HARD_STATE
   const bootstrapEntries = isEmptyConf(membership.conf) ? [] : createBootstrapEntries(membership)
   const last = bootstrapEntries.at(-1)
@@ -129,7 +129,8 @@ function membershipAt(
   confEntries: readonly Entry[],
   node: string
 ): Membership {
-  if (index > 0 || confEntries[0]?.index !== 1) return withGate(membership ?? singleNodeMembership(node))
+  if (index > 0 || confEntries[0]?.index !== 1)
+    return withCommitGate(membership ?? singleNodeMembership(node))
   const self = membership?.self ?? findMemberId(confEntries, node) ?? 1
   return { self, conf: EMPTY_CONF_STATE, members: membership?.members ?? [] }
 }

@@ -60,7 +60,7 @@ export class RecoveredLog {
   }
 
   /** Returns whether this member has lost its votes: its checkpoint lists other members, but its log has no hard state. */
-  isLost(group: number, { term, membership }: GroupPosition): boolean {
+  hasLostVotes(group: number, { term, membership }: GroupPosition): boolean {
     const isShared = membership?.members.some(({ id }) => id !== membership.self) ?? false
     return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
   }

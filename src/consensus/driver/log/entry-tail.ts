@@ -2,7 +2,7 @@ import type { Entry, Index } from '../../core/index.js'
 
 /** Estimated memory overhead of an entry, excluding its data. */
 const ENTRY_OVERHEAD_BYTES = 96
-const COMPACT_AT = 1024
+const COMPACTION_THRESHOLD = 1024
 
 /** The in-memory tail of one group's log: a contiguous range that ends at the last entry. */
 export class EntryTail {
@@ -68,7 +68,7 @@ export class EntryTail {
     if (this.#head === this.#entries.length) {
       this.#entries = []
       this.#head = 0
-    } else if (this.#head >= COMPACT_AT && this.#head * 2 >= this.#entries.length) {
+    } else if (this.#head >= COMPACTION_THRESHOLD && this.#head * 2 >= this.#entries.length) {
       this.#entries = this.#entries.slice(this.#head)
       this.#head = 0
     }

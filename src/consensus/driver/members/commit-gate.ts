@@ -59,7 +59,7 @@ export class CommitGate {
    * Relaxes the gate so that it no longer waits for unresponsive backups in `departing`. Otherwise the entry that removes those backups
    * could never be committed. Returns whether the gate was relaxed.
    */
-  relaxForDead(departing: ReadonlySet<MemberId>): boolean {
+  relaxForUnresponsive(departing: ReadonlySet<MemberId>): boolean {
     const { replica, peers, logger, timing, now } = this.deps
     const { gate = [] } = replica.membership
     const dead = gate.filter(id => departing.has(id) && !peers.isActive(id))

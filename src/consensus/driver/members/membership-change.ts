@@ -9,7 +9,7 @@ import type { Timing } from '../timing.js'
 import type { CommitGate } from './commit-gate.js'
 import type { DiskIdentities } from './disk-identities.js'
 import { isConfChangePending, memberName } from './membership.js'
-import { type ChangePlan, confChangeTo, type MemberChange, planChange } from './membership-plan.js'
+import { type ChangePlan, computeConfChange, type MemberChange, planChange } from './membership-plan.js'
 import type { Peers } from './peers.js'
 
 export interface MembershipChangeDeps {
@@ -19,7 +19,7 @@ export interface MembershipChangeDeps {
   >
   readonly peers: Pick<Peers, 'nodeOf' | 'notLeader'>
   readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
-  readonly gate: Pick<CommitGate, 'relaxForDead'>
+  readonly gate: Pick<CommitGate, 'relaxForUnresponsive'>
   readonly disks: Pick<DiskIdentities, 'known'>
   readonly stateSender: Pick<SnapshotSender, 'isSendingTo'>
   readonly view: Pick<StoredLog, 'term'>
@@ -108,7 +108,7 @@ export class MembershipChange {
     const isOverSoon = () => replica.waitUntil(timing.transferTimeoutMs, isOver)
     let isUsable = await isOverSoon()
     // The previous change may be blocked by a dead backup that this change removes. Waiting first lets a new leader detect dead members.
-    if (!isUsable && gate.relaxForDead(plan.departing)) isUsable = await isOverSoon()
+    if (!isUsable && gate.relaxForUnresponsive(plan.departing)) isUsable = await isOverSoon()
     if (!replica.isLeader) throw peers.notLeader()
     if (isUsable) return
     throw raft.hasCommittedInTerm
@@ -125,10 +125,10 @@ export class MembershipChange {
   /** Proposes the desired membership, and resolves once it is applied locally. */
   async #propose(plan: ChangePlan, desired: Membership): Promise<Membership> {
     const { replica, gate, disks, view, timing } = this.deps
-    gate.relaxForDead(plan.departing)
+    gate.relaxForUnresponsive(plan.departing)
     const { raft } = replica.core
     const { term } = raft
-    const step = confChangeTo(replica.membership, { ...desired, disks: disks.known })
+    const step = computeConfChange(replica.membership, { ...desired, disks: disks.known })
     let index: Index = NONE
     replica.withCore(core => {
       const before = core.raft.pendingConfIndex

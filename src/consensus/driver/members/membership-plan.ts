@@ -79,7 +79,7 @@ function planDemotion(before: Membership, after: readonly Member[]): Membership 
 }
 
 /** Returns the configuration change that leads from the current membership to the desired one. */
-export function confChangeTo(before: Membership, { members, removed, disks }: Membership): ConfChange {
+export function computeConfChange(before: Membership, { members, removed, disks }: Membership): ConfChange {
   const { voters, learners, learnersNext } = before.conf
   const steps: { type: number; memberId: MemberId }[] = []
   for (const { id, role } of members.filter(storesLog)) {

@@ -104,7 +104,7 @@ export function membershipAfter(before: Membership, conf: ConfState, change: Con
 }
 
 /** Fills in the commit gate of the membership that a group starts with. A joint configuration keeps the stored gate. */
-export function withGate(membership: Membership): Membership {
+export function withCommitGate(membership: Membership): Membership {
   const { conf, members } = membership
   const gate = computeGate(conf, members, membership.gate)
   return gate.length === 0 ? membership : { ...membership, gate }

@@ -45,7 +45,7 @@ export interface HeartbeatReport {
 }
 
 /** Notifies a member that it has been excluded from the group. */
-export type Exclusion =
+export type ExclusionNotice =
   /** The member was removed by the entry at `index` or an earlier one. */
   | { readonly kind: 'removal'; readonly index: Index }
   /** The member's current disk, `disk`, is not the one on which it stored its votes and acknowledged entries. */
@@ -77,14 +77,14 @@ export function readDiskIdentity({ vote }: Message): number {
 }
 
 /** A log whose digests can be attached to outgoing messages. */
-export interface IdentifiedLog {
+export interface LogWithDigests {
   readonly core: Pick<RaftCore, 'raft'>
-  readonly history: Pick<History, 'digestAt' | 'lastRememberedIn'>
+  readonly history: Pick<History, 'digestAt' | 'lastRetainedDigestIndex'>
   termAt(index: Index): Term | undefined
 }
 
 /** If the message refers to a log entry, attaches the log's digest at that entry. */
-export function attachLogDigest(message: Message, log: IdentifiedLog): void {
+export function attachLogDigest(message: Message, log: LogWithDigests): void {
   const { raft } = log.core
   switch (message.type) {
     case MessageType.append:
@@ -115,8 +115,8 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
 }
 
 /** Attaches the digest of an early entry in `voteCommitTerm`. The receiver retains that digest even if it has compacted `voteCommit`. */
-function attachTermSample(vote: Message, log: IdentifiedLog): void {
-  let index = log.history.lastRememberedIn(vote.voteCommitTerm)
+function attachTermSample(vote: Message, log: LogWithDigests): void {
+  let index = log.history.lastRetainedDigestIndex(vote.voteCommitTerm)
   if (index === undefined) return
   // The term may have ended before that index.
   while (index > vote.voteCommit && log.termAt(index) !== vote.voteCommitTerm) index--
@@ -192,7 +192,7 @@ export function hasQuiesceFlag({ logTerm }: Message): boolean {
   return logTerm === 1
 }
 
-export function encodeExclusion(envelope: Envelope, exclusion: Exclusion): Message {
+export function encodeExclusion(envelope: Envelope, exclusion: ExclusionNotice): Message {
   const message = notice(MessageType.preVoteResponse, envelope)
   message.reject = true
   if (exclusion.kind === 'removal') message.index = exclusion.index
@@ -200,7 +200,7 @@ export function encodeExclusion(envelope: Envelope, exclusion: Exclusion): Messa
   return message
 }
 
-export function decodeExclusion(message: Message): Exclusion | undefined {
+export function decodeExclusion(message: Message): ExclusionNotice | undefined {
   if (message.type !== MessageType.preVoteResponse || !message.reject || !message.force) return undefined
   const { hint, index } = message
   return hint === 0 ? { kind: 'removal', index } : { kind: 'diskMismatch', disk: hint }

@@ -7,7 +7,7 @@ import type { Peers } from '../members/peers.js'
 import {
   decodeExclusion,
   type Envelope,
-  type Exclusion,
+  type ExclusionNotice,
   encodeExclusion,
   encodeMembersNotice,
   readDiskIdentity
@@ -90,7 +90,7 @@ export class MembershipNotices {
     this.deps.replica.wake()
   }
 
-  #exclude(to: MemberId, exclusion: Exclusion): void {
+  #exclude(to: MemberId, exclusion: ExclusionNotice): void {
     this.deps.sender.send(encodeExclusion(this.#envelopeTo(to), exclusion))
   }
 

@@ -17,7 +17,7 @@ export interface ProposalBudget {
   bytes: number
 }
 
-const COMPACT_AT = 1024
+const COMPACTION_THRESHOLD = 1024
 
 /** The pending proposals of one group: those waiting for the core to accept them, and those in the log, ordered by index. */
 export class PendingProposals {
@@ -158,7 +158,7 @@ export class PendingProposals {
     if (this.#head === this.#inLog.length) {
       this.#inLog = []
       this.#head = 0
-    } else if (this.#head >= COMPACT_AT && this.#head * 2 >= this.#inLog.length) {
+    } else if (this.#head >= COMPACTION_THRESHOLD && this.#head * 2 >= this.#inLog.length) {
       this.#inLog = this.#inLog.slice(this.#head)
       this.#head = 0
     }

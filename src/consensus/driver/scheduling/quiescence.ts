@@ -56,7 +56,7 @@ export class Quiescence {
     this.#activity = activity
     this.#isOffered = !mustStayAwake(others.map(id => peers.nodeOf(id))) && isIdle
     this.#isAgreed =
-      wasOffered && this.#isOffered && this.#haveAgreed(others.filter(id => peers.isActive(id)))
+      wasOffered && this.#isOffered && this.#haveFollowersQuiesced(others.filter(id => peers.isActive(id)))
   }
 
   roleChanged(): void {
@@ -66,7 +66,7 @@ export class Quiescence {
   }
 
   /** The leader slows down only while in contact with a quorum. Otherwise it needs every tick, to detect quorum loss and step down. */
-  #haveAgreed(active: readonly MemberId[]): boolean {
+  #haveFollowersQuiesced(active: readonly MemberId[]): boolean {
     const { replica, peers, liveness } = this.deps
     const { voters } = replica.core.raft.tracker.config
     const hasMajority = 2 * (1 + active.filter(id => voters.has(id)).length) > voters.size

@@ -169,7 +169,7 @@ export class SnapshotSender {
     this.#opening.add(peer)
     this.#notBeforeMs.set(peer, nowMs + RETRY_MS)
     try {
-      const source = await transfer.openSource(this.#atLeastFor(peer))
+      const source = await transfer.openSource(this.#minStateIndexFor(peer))
       const { membership } = source.position
       const isUsable =
         replica.failure === undefined && membership !== undefined && isMember(membership.conf, peer)
@@ -191,7 +191,7 @@ export class SnapshotSender {
    * Returns the lowest index that a state for this peer may have. The latest checkpoint qualifies if it lists the peer as a member.
    * Otherwise the state must include the entry that added the peer.
    */
-  #atLeastFor(peer: MemberId): Index {
+  #minStateIndexFor(peer: MemberId): Index {
     const { replica } = this.deps
     const { membership, index } = this.#newest
     const includesPeer = membership !== undefined && isMember(membership.conf, peer)

@@ -33,7 +33,7 @@ export function isClassic(bytes: Buffer, start = 0, end = bytes.length): boolean
 }
 
 /** Returns whether a stored event was appended to a DCB context through the aggregate API. */
-export function isPositioned(stored: Buffer): boolean {
+export function isAggregateApiEvent(stored: Buffer): boolean {
   return stored[0] === POSITIONED
 }
 
@@ -86,7 +86,7 @@ export function scanMarkedEvent(bytes: Buffer, start: number, end: number): Scan
 /** Returns a copy of a stored event of any form with a new timestamp. Used when a scheduled event is published. */
 export function withPublishTime(stored: Buffer, timestampMs: number): Buffer {
   if (isClassic(stored)) return withTimestamp(stored, timestampMs)
-  if (isPositioned(stored)) return encodePositioned(withTimestamp(withoutMarker(stored), timestampMs))
+  if (isAggregateApiEvent(stored)) return encodePositioned(withTimestamp(withoutMarker(stored), timestampMs))
   return withDcbEvent(stored, withInt64(withoutTags(stored), TIMESTAMP_TAG, timestampMs))
 }
 

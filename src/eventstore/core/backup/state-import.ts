@@ -1,7 +1,7 @@
 import { CheckpointChain, type KeyValueStore, type SegmentSummary } from '../../../storage/index.js'
 import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpointer.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import { firstKeySpace, KeyKind } from '../state/keys.js'
+import { initialKeySpace, KeyKind } from '../state/keys.js'
 import { decodeItems } from '../transfer/chunks.js'
 import { absoluteKey } from '../transfer/key-space-scan.js'
 
@@ -27,7 +27,7 @@ export class StateImport {
 
   /** Writes the segment manifest for a context's sealed event files. */
   addSegments(contextId: number, sealed: readonly SegmentSummary[]): Promise<void> {
-    return SegmentManifest.create(this.store, firstKeySpace(contextId), sealed)
+    return SegmentManifest.create(this.store, initialKeySpace(contextId), sealed)
   }
 
   /** Writes the first checkpoint from the state of each group. The caller must first fsync the event files that those states refer to. */
@@ -41,6 +41,7 @@ export class StateImport {
 /** Durably adds keys, encoded with `encodeItem`, to the state of a context that has never been opened. */
 export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
   const batch = store.batch()
-  for (const [key, value] of decodeItems(items)) batch.put(absoluteKey(key, firstKeySpace(contextId)), value)
+  for (const [key, value] of decodeItems(items))
+    batch.put(absoluteKey(key, initialKeySpace(contextId)), value)
   return batch.write({ sync: true })
 }

@@ -27,7 +27,7 @@ export class AggregateFilter {
   ) {}
 
   /** Returns true if the aggregate definitely does not exist. Always returns false until the filter is complete. */
-  hasNeverSeen(aggregateId: string): boolean {
+  isDefinitelyAbsent(aggregateId: string): boolean {
     return this.#state === 'ready' && !this.#ids.mayContain(aggregateId)
   }
 

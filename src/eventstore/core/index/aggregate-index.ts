@@ -55,7 +55,7 @@ export class AggregateIndex {
   highestSequence(aggregateId: string): number | undefined {
     const active = this.#active.highestSequence(aggregateId)
     if (active !== undefined) return active
-    if (this.#filter.hasNeverSeen(aggregateId)) return -1
+    if (this.#filter.isDefinitelyAbsent(aggregateId)) return -1
     for (let i = this.#complete.length - 1; i >= 0; i--) {
       const highest = this.#complete[i]!.highestSequence(aggregateId)
       if (highest !== undefined) return highest

@@ -10,11 +10,11 @@ export interface AggregateRun {
   readonly firstSequence: number
   readonly positions: readonly number[]
   /** The most recent read of this run. Readers set this field, and it is lost when the run is evicted from the cache. */
-  lastRead?: RunRead
+  lastRead?: RunReadRange
 }
 
 /** The range `[from, to)` of a run's `positions` that was read, and the monotonic time of the read. */
-export interface RunRead {
+export interface RunReadRange {
   readonly from: number
   readonly to: number
   readonly atMs: number

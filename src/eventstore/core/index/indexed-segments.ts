@@ -83,7 +83,7 @@ async function open(
     markers.length > 0
   )
   const segments = await EventSegments.open({ extents, ...options }, checkpoint, (record, at) =>
-    addTransaction(index, scanFrames(record.events, record.count), at)
+    indexTransaction(index, scanFrames(record.events, record.count), at)
   )
   await requireLeadingSegments(segments, markers, options.deletedBefore)
   const indexed = { segments, index, times }
@@ -109,7 +109,7 @@ async function requireLeadingSegments(
 }
 
 /** Indexes the next transaction, and starts a new extent index wherever the segment file starts a new extent. */
-export function addTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
+export function indexTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
   if (at.extent !== index.active.extent) index.roll(at.extent, at.segment)
   addEvents(index, scan, at)
 }

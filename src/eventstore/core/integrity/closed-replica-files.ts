@@ -16,14 +16,14 @@ import {
 import { ServerError } from '../../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
-import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
-import { firstKeySpace } from '../state/keys.js'
+import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
+import { initialKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { planPlaceholders } from './lost-events.js'
 import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from './repairable-files.js'
 
 export interface ClosedReplicaFilesOptions
-  extends ReplicaDirectory,
+  extends QuarantineOptions,
     Pick<CoreDeps, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
@@ -103,7 +103,7 @@ export class ClosedReplicaFiles implements RepairableFiles {
       )
     return this.#restore(async path => {
       const rebuilding = { ...this.#rebuildOptions(path, sources), deletedBefore: this.firstToken, stubs }
-      const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
+      const { keySpace = initialKeySpace(definition.contextId) } = checkpoint
       const { lost, fill } = await planPlaceholders(
         { ...this.options, ...definition, keySpace, scope },
         rebuilding

@@ -10,8 +10,8 @@ import {
 } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
-import type { ContextDefinition, ContextName, CoreDeps, CoreOptions } from '../event-store-options.js'
-import type { ReplicaDirectory } from '../removal/quarantine.js'
+import type { ContextDefinition, ContextRef, CoreDeps, CoreOptions } from '../event-store-options.js'
+import type { QuarantineOptions } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedReplicaFiles, type ClosedReplicaFilesOptions } from './closed-replica-files.js'
 import type { OpenReplicaFiles } from './open-replica-files.js'
@@ -20,12 +20,12 @@ import { type RecoverableEvents, RepairDirectories, type RepairDirectory } from 
 import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { Repairer } from './repairer.js'
 import { Scrubber } from './scrubber.js'
-import { formatRanges, joinRanges, subtractRanges } from './token-ranges.js'
+import { formatRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 import {
   acceptSegmentLoss,
   findRecoverableRanges,
   rebuildRetainedEvents,
-  requireRepairDirectories
+  requireRecoverableEventsAvailable
 } from './unverified-repair.js'
 
 export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
@@ -37,7 +37,7 @@ export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 's
 }
 
 /** A replica on this node that has corrupt files. */
-export interface CorruptReplica extends ContextName {
+export interface CorruptReplica extends ContextRef {
   readonly isClosed: boolean
   readonly segments: readonly (CorruptSegment & {
     /** The reason why the last attempt to repair the file failed. */
@@ -53,7 +53,7 @@ export class IntegrityManager {
   /** `checks` is the number of files verified on demand by `check`, as opposed to by a scrub. */
   readonly stats = { checks: 0 }
   /** Returns the other members of a context as sources for one repair attempt. The cluster layer sets it. */
-  peers: (context: ContextName) => RepairSources = () => NO_SOURCES
+  peers: (context: ContextRef) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
   readonly #repairDirectories: RepairDirectories
@@ -102,12 +102,12 @@ export class IntegrityManager {
   }
 
   /** Returns the local replica as a source of records, even if it cannot be opened because of corruption. */
-  recordSource(context: ContextName): RecordSource | undefined {
+  recordSource(context: ContextRef): RecordSource | undefined {
     return this.#find(context)?.source
   }
 
   /** Returns all sources that a repair of the context can use, in order of preference: `directories`, spare files, then other members. */
-  async repairSources(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
+  async repairSources(context: ContextRef, directories: readonly string[] = []): Promise<RepairSources> {
     const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
       this.options.deps.log.warn(
         { context: context.name, error },
@@ -135,7 +135,7 @@ export class IntegrityManager {
   /** Schedules the repair of a replica that failed to open, and reopens it afterwards. Returns false if the file is in fact intact. */
   async repairClosedReplica(
     definition: ContextDefinition,
-    options: Pick<ClosedReplicaFilesOptions, 'expected' | 'reopen'> & { readonly location: ReplicaDirectory }
+    options: Pick<ClosedReplicaFilesOptions, 'expected' | 'reopen'> & { readonly location: QuarantineOptions }
   ): Promise<boolean> {
     const { group } = definition
     const { deps, checkpointer } = this.options
@@ -173,7 +173,7 @@ export class IntegrityManager {
   }
 
   /** Verifies the files of a running replica that overlap `ranges`, and records any corruption. Stubs are also passed to `checkStub`. */
-  async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
+  async check(context: ContextRef, ranges: readonly TokenRange[]): Promise<void> {
     const segments = this.#findState(context)?.segments
     for (const { segment, nextToken } of segments?.summaries() ?? []) {
       if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
@@ -184,13 +184,13 @@ export class IntegrityManager {
   }
 
   /** Returns the locally offloaded segments that overlap a token range. */
-  findStubs(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
+  findStubs(context: ContextRef, [from, to]: TokenRange): SegmentSummary[] {
     const stubs = this.#findState(context)?.segments.retention.offloaded ?? []
     return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
   }
 
   /** Updates a stub if the members that hold the full segment have replaced lost events with placeholders. Never rejects. */
-  checkStub(context: ContextName, segment: number): Promise<void> {
+  checkStub(context: ContextRef, segment: number): Promise<void> {
     const { log } = this.options.deps
     const state = this.#findState(context)
     if (state === undefined) return Promise.resolve()
@@ -221,7 +221,7 @@ export class IntegrityManager {
    * Immediately tries to repair a context's corrupt files, and returns the repaired token ranges. The sources include `directory` and any
    * repair directories that an operator specified earlier.
    */
-  repairNow(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
+  repairNow(context: ContextRef, directory?: RepairDirectory): Promise<TokenRange[]> {
     const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
     return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
@@ -233,12 +233,12 @@ export class IntegrityManager {
         const error = await this.repairer.attempt(replica, segment, sources)
         if (error !== undefined) await this.#recordRepairDirectory(directory, { replica, segment, error })
       }
-      return joinRanges(subtractRanges(before, corruptTokens()))
+      return mergeRanges(subtractRanges(before, corruptTokens()))
     })
   }
 
   /** Returns the events that are still corrupt in the local replica, but were found intact in this node's repair directories. */
-  async findRecoverable(context: ContextName): Promise<RecoverableEvents | undefined> {
+  async findRecoverable(context: ContextRef): Promise<RecoverableEvents | undefined> {
     await this.#repairDirectories.load()
     const replica = this.#find(context)
     const corrupt = replica?.corrupt.flatMap(({ ranges }) => ranges) ?? []
@@ -255,14 +255,14 @@ export class IntegrityManager {
    * `directory`, or in an earlier repair directory. Rejects with AXONIQ-7000 while a member is unreachable, because that member may have
    * the events. Also rejects if any member has previously found one of the events in a repair directory.
    */
-  acceptLoss(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
+  acceptLoss(context: ContextRef, directory?: RepairDirectory): Promise<TokenRange[]> {
     return this.repairer.runExclusive(async () => {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost
       const directories = await this.#listDirectories(replica, directory)
       try {
-        await requireRepairDirectories(replica, this.#withPeers(context, directories))
+        await requireRecoverableEventsAvailable(replica, this.#withPeers(context, directories))
         for (const { segment } of replica.corrupt) {
           lost.push(...(await acceptSegmentLoss(replica, segment, this.#withPeers(context, directories))))
           await this.#forgetRepairedRange(replica, segment)
@@ -278,12 +278,12 @@ export class IntegrityManager {
           { context: context.name, tokens: formatRanges(lost) },
           'an operator accepted the loss of events; they have been replaced with placeholders'
         )
-      return joinRanges(lost)
+      return mergeRanges(lost)
     })
   }
 
   /** Rebuilds a partially deleted segment to replace its stub. The original file may no longer exist on any other member. */
-  restoreStub(context: ContextName, segment: number): Promise<void> {
+  restoreStub(context: ContextRef, segment: number): Promise<void> {
     return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
       if (replica !== undefined) await rebuildRetainedEvents(replica, segment, this.#withPeers(context, []))
@@ -298,7 +298,7 @@ export class IntegrityManager {
   }
 
   #withPeers(
-    context: ContextName,
+    context: ContextRef,
     directories: readonly string[],
     spare: readonly RecordSource[] = []
   ): RepairSources {
@@ -350,7 +350,7 @@ export class IntegrityManager {
       )
   }
 
-  #findState({ group }: ContextName) {
+  #findState({ group }: ContextRef) {
     return this.options.open().find(({ definition }) => definition.group === group)?.store.state
   }
 
@@ -358,7 +358,7 @@ export class IntegrityManager {
     return [...this.#closed.values(), ...this.options.open().filter(({ corrupt }) => corrupt.length > 0)]
   }
 
-  #find({ name, group }: ContextName): RepairableFiles | undefined {
+  #find({ name, group }: ContextRef): RepairableFiles | undefined {
     const isIt = ({ definition }: RepairableFiles) => definition.group === group && definition.name === name
     return [...this.#closed.values(), ...this.options.open()].find(isIt)
   }

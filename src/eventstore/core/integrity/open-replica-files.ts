@@ -57,7 +57,7 @@ export class OpenReplicaFiles implements RepairableFiles {
         `The expected content of event segment ${segment} of ${options.name} is unknown, because its footer was already corrupt when this release first opened it. Repair the segment from a backup`
       )
     const path = join(options.directory, REPAIR_FILE)
-    const sources = [...segments.integrity.ownSources(segment), ...others]
+    const sources = [...segments.integrity.localSources(segment), ...others]
     const rebuilding = { expected, path, sources, deletedBefore, stubs }
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
@@ -69,7 +69,7 @@ export class OpenReplicaFiles implements RepairableFiles {
         hasLostTags ||= findPlaceholderTokens(record).some(token => token >= deletedBefore)
       })
       if (hasLostTags) await state.eventsLost(segment)
-      await segments.retention.runExclusive(() => manifest.exchange(segments, summary, replace))
+      await segments.retention.runExclusive(() => manifest.replaceSegment(segments, summary, replace))
       return lost
     } finally {
       await options.fs.remove(path)

@@ -30,7 +30,7 @@ export async function updateOutdatedStub(
     if (findStub()?.recordsCrc !== stub.recordsCrc) return
     await state.eventsLost(segment)
     const path = join(options.directory, REPLACEMENT_FILE)
-    await manifest.exchange(segments, newest, () => segments.versions.adopt(newest, path))
+    await manifest.replaceSegment(segments, newest, () => segments.versions.updateStub(newest, path))
     isAdopted = true
   })
   return isAdopted

@@ -1,7 +1,7 @@
 import type { KeyValueStore, TokenRange } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { KeyKind, writeKey } from '../state/keys.js'
-import { intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
+import { intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 
 /** A directory, such as a backup, that an operator has given as a repair source. Stored as JSON. */
 export interface RepairDirectory {
@@ -56,7 +56,7 @@ export class RepairDirectories {
     if (entries.length === 0) return undefined
     return {
       folders: entries.map(({ path }) => path),
-      ranges: joinRanges(entries.flatMap(({ ranges }) => ranges))
+      ranges: mergeRanges(entries.flatMap(({ ranges }) => ranges))
     }
   }
 
@@ -69,7 +69,7 @@ export class RepairDirectories {
         'AXONIQ-2100',
         `This node already remembers ${DIRECTORIES_MAX} repair directories, so it cannot remember ${directory.path} for later repairs. Repeat the command with --forget-folders`
       )
-    const added = { ...directory, contextId, ranges: joinRanges([...(known?.ranges ?? []), ...ranges]) }
+    const added = { ...directory, contextId, ranges: mergeRanges([...(known?.ranges ?? []), ...ranges]) }
     await this.#save([...this.#entries.filter(entry => entry !== known), added])
   }
 

@@ -104,7 +104,11 @@ export class SegmentManifest {
    * Runs `replace`, which changes a segment's content. Until it finishes, the manifest accepts both the old and the new version, so a crash
    * always leaves a valid file.
    */
-  exchange(segments: EventSegments, successor: SegmentSummary, replace: () => Promise<void>): Promise<void> {
+  replaceSegment(
+    segments: EventSegments,
+    successor: SegmentSummary,
+    replace: () => Promise<void>
+  ): Promise<void> {
     return this.#mutex.run(async () => {
       const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
       await this.#write(new Map([[successor.segment, [...present, successor]]]))

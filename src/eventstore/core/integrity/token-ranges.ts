@@ -6,7 +6,10 @@ const LISTED_RANGES_MAX = 5
  * Sorts ranges, and merges those that overlap or touch. Returns at most `countMax` ranges, by extending the last range to cover all later
  * ones.
  */
-export function joinRanges(ranges: readonly TokenRange[], countMax = Number.POSITIVE_INFINITY): TokenRange[] {
+export function mergeRanges(
+  ranges: readonly TokenRange[],
+  countMax = Number.POSITIVE_INFINITY
+): TokenRange[] {
   const joined: [number, number][] = []
   for (const [from, to] of ranges.toSorted((a, b) => a[0] - b[0])) {
     const last = joined.at(-1)
@@ -36,7 +39,7 @@ export function intersectRanges(a: readonly TokenRange[], b: readonly TokenRange
 
 /** Formats half-open ranges as inclusive ranges for operators, as in "7, 20-29". Lists at most five, followed by the number omitted. */
 export function formatRanges(ranges: readonly TokenRange[]): string {
-  const joined = joinRanges(ranges)
+  const joined = mergeRanges(ranges)
   const named = joined
     .slice(0, LISTED_RANGES_MAX)
     .map(([from, to]) => (to - from === 1 ? `${from}` : `${from}-${to - 1}`))

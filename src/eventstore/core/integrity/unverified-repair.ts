@@ -10,14 +10,14 @@ import {
 import { ServerError } from '../../../wire/index.js'
 import { isPlaceholder } from './placeholders.js'
 import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
-import { formatRanges, intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
+import { formatRanges, intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 
 // A segment file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in
 // this module must therefore exclude every source that has a different history or holds erased content (ADR 28).
 
 /** Enough bytes for a record header and for recognizing its first event as a placeholder. */
 const HEAD_BYTES = 256
-const FIRST_EVENT_AT = RECORD_HEADER_BYTES + FRAME_HEADER_BYTES
+const FIRST_EVENT_OFFSET = RECORD_HEADER_BYTES + FRAME_HEADER_BYTES
 /**
  * Maximum number of corrupt ranges at which a source is compared with the replica. A file may have thousands, and each comparison is a
  * remote call. The last ranges are chosen, because a match there is the strongest evidence of a shared history.
@@ -96,11 +96,11 @@ export async function findRecoverableRanges(
     for (const from of new Set([segment, Math.max(segment, replica.firstToken)]))
       for await (const { firstToken, count } of readIntactEvents(source, [from, nextToken]))
         intact.push([firstToken, firstToken + count])
-  return intersectRanges(corrupt, joinRanges(intact))
+  return intersectRanges(corrupt, mergeRanges(intact))
 }
 
 /** Throws AXONIQ-7000 if a member once found an intact copy of a corrupt event in a repair directory, and that copy is unavailable now. */
-export async function requireRepairDirectories(
+export async function requireRecoverableEventsAvailable(
   replica: RepairableFiles,
   sources: RepairSources
 ): Promise<void> {
@@ -193,7 +193,7 @@ async function findContradiction(
 /** Returns the id of the transaction at a token. A placeholder record has no id, because it may stand in for several transactions. */
 async function transactionAt(source: RecordSource, token: number): Promise<string | undefined> {
   const head = await source.records(token, 0, HEAD_BYTES)
-  return isPlaceholder(head.subarray(FIRST_EVENT_AT), token) ? undefined : decodeTransactionId(head)
+  return isPlaceholder(head.subarray(FIRST_EVENT_OFFSET), token) ? undefined : decodeTransactionId(head)
 }
 
 /** Wraps a source so that its reads throw as soon as any member turns out to be unavailable. */

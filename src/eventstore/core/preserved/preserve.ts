@@ -4,8 +4,8 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { LOG_START } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import type { ReplicaDirectory } from '../removal/quarantine.js'
-import { bucketRange, firstKeySpace } from '../state/keys.js'
+import type { QuarantineOptions } from '../removal/quarantine.js'
+import { bucketRange, initialKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { encodeItem } from '../transfer/chunks.js'
 import { relativeKey } from '../transfer/key-space-scan.js'
@@ -22,7 +22,7 @@ const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken:
  */
 export async function writePreservedStore(
   { name, group, contextId, dcb = false }: ContextDefinition,
-  location: ReplicaDirectory & CoreDeps & { readonly checkpointer: Checkpointer },
+  location: QuarantineOptions & CoreDeps & { readonly checkpointer: Checkpointer },
   target = location.directory
 ): Promise<void> {
   const { fs, checkpointer, sequencer, store, log, schema } = location
@@ -35,7 +35,7 @@ export async function writePreservedStore(
   const logEnd = last.index > position.index ? last : { index: position.index, term: position.term }
   if (logEnd.index === 0) return
   const payload = (newest?.payload as ContextCheckpoint | undefined) ?? EMPTY
-  const { keySpace = firstKeySpace(contextId), installed: _, ...checkpoint } = payload
+  const { keySpace = initialKeySpace(contextId), installed: _, ...checkpoint } = payload
   await finishInstall(location, payload)
   await removeStagingDirectories(location)
   await new ReturnedSegments(location).release()

@@ -5,7 +5,7 @@ import {
   type FileSystem,
   type OfflineSegment,
   StorageCorruptionError,
-  writeSynced
+  writeFileAndSync
 } from '../../../storage/index.js'
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 import type { PortableCheckpoint } from '../state-schema.js'
@@ -99,7 +99,7 @@ export class PreservedState {
 
   async #writeManifest(manifest: StoredManifest): Promise<void> {
     const json = Buffer.from(`\n${JSON.stringify(manifest)}\n`)
-    await writeSynced(this.#fs, join(this.path, 'unfinished'), [
+    await writeFileAndSync(this.#fs, join(this.path, 'unfinished'), [
       Buffer.concat([Buffer.from(sha256(json)), json])
     ])
     await this.#fs.syncDirectory(this.path)
@@ -153,7 +153,7 @@ export class PreservedState {
   async #writeAll(kind: FileKind, chunks: AsyncIterable<Buffer> | readonly Buffer[]): Promise<string[]> {
     const hashes: string[] = []
     for await (const bytes of coalesce(chunks)) {
-      await writeSynced(this.#fs, join(this.path, `${kind}-${hashes.length}`), [bytes])
+      await writeFileAndSync(this.#fs, join(this.path, `${kind}-${hashes.length}`), [bytes])
       hashes.push(sha256(bytes))
     }
     return hashes

@@ -7,9 +7,9 @@ import type { ContextDirectories } from '../context-directories.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
 import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
+import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
 import { labelReplica, removeLabel } from '../removal/replica-label.js'
-import { firstKeySpace } from '../state/keys.js'
+import { initialKeySpace } from '../state/keys.js'
 import { type PreservedManifest, PreservedState } from './preserved-state.js'
 import { ReturnedSegments } from './returned-segments.js'
 
@@ -84,7 +84,7 @@ export class PreservedStores {
     const sealed = segments
       .filter(({ segment }) => segment < checkpoint.segments.segment)
       .map(({ isDropped: _, ...summary }) => summary)
-    await SegmentManifest.create(store, firstKeySpace(definition.contextId), sealed)
+    await SegmentManifest.create(store, initialKeySpace(definition.contextId), sealed)
     await checkpointer.put(definition.group, { position, payload: checkpoint })
     sequencer.checkpointed(definition.group, position)
   }
@@ -133,7 +133,7 @@ export class PreservedStores {
    * Moves a store into a context's directory, and writes the replica label before any state is written. If the context is later deleted,
    * only the label links the directory to it.
    */
-  async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
+  async #moveTo(definition: ContextDefinition, directory: string): Promise<QuarantineOptions> {
     const { fs, directories } = this.options
     const own = await directories.resolve(definition.directory)
     if (own !== directory) {
@@ -152,7 +152,7 @@ export class PreservedStores {
     return new PreservedState(this.#location(directory))
   }
 
-  #location(directory: string): ReplicaDirectory {
+  #location(directory: string): QuarantineOptions {
     return { ...this.options, directory }
   }
 }

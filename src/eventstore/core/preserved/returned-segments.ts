@@ -6,7 +6,7 @@ import {
   type TokenRange,
   VirtualSegments
 } from '../../../storage/index.js'
-import { quarantineFiles, quarantineForReplica, type ReplicaDirectory } from '../removal/quarantine.js'
+import { type QuarantineOptions, quarantineFiles, quarantineForReplica } from '../removal/quarantine.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 
@@ -24,18 +24,18 @@ export interface ReturnedFiles {
 export class ReturnedSegments {
   readonly #state: PreservedState
 
-  constructor(private readonly location: ReplicaDirectory) {
+  constructor(private readonly location: QuarantineOptions) {
     this.#state = new PreservedState(location, RETURNED_DIRECTORY)
   }
 
-  /** Atomically turns the preserved store into returned files. `setAside` must be called next. */
+  /** Atomically turns the preserved store into returned files. `moveEventFiles` must be called next. */
   async begin(): Promise<void> {
     await this.release()
     await this.#rename(PRESERVED_DIRECTORY, RETURNED_DIRECTORY)
   }
 
   /** Moves the event files into `returned`, so that the new context starts empty. Idempotent. Has no effect until `begin` has run. */
-  async setAside(): Promise<void> {
+  async moveEventFiles(): Promise<void> {
     if (await this.#state.isComplete()) await this.#move(this.location.directory, this.#state.path)
   }
 

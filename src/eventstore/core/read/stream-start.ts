@@ -6,7 +6,7 @@ const POLL_MS = 1000
  * Resolves when a new stream may start sending stored events. This node first catches up with the leader, because it may have missed a
  * transformation. If there is no leader, the node serves its local events. Never rejects.
  */
-export async function awaitStreamStart(
+export async function awaitCatchUpBeforeStreaming(
   store: Pick<ApiServices, 'options' | 'caughtUp'>,
   isOpen: () => boolean
 ): Promise<void> {

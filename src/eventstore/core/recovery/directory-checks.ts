@@ -18,7 +18,7 @@ export interface UnknownDirectoryOptions extends CoreDeps, Pick<CoreOptions, 'ta
  * directory. The generation counter was lost too, so the events may be in the directory of another generation, such as `orders.2`. If the
  * events exist but cannot be adopted, throws a StorageCorruptionError and changes nothing. Otherwise the context would start without them.
  */
-export async function claimUnknownDirectory(
+export async function adoptOrphanedDirectory(
   { name, directory, group }: ContextDefinition,
   { fs, directories, sequencer: { recoveredLog }, checkpointer, takeOverUnknown }: UnknownDirectoryOptions
 ): Promise<void> {
@@ -46,7 +46,7 @@ export async function claimUnknownDirectory(
 }
 
 /** Throws a StorageCorruptionError if a context's checkpoint has events. Call it when the context's directory is missing or empty. */
-export function requireNoEvents(
+export function requireEmptyCheckpoint(
   context: string,
   directory: string,
   { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number }

@@ -18,11 +18,11 @@ import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextOptions } from '../event-store-options.js'
 import type { FeatureSet } from '../feature-set.js'
 import type { RecoveredLog } from '../ports.js'
-import { bucketRange, firstKeySpace, type KeyChange, KeyKind } from '../state/keys.js'
+import { bucketRange, initialKeySpace, type KeyChange, KeyKind } from '../state/keys.js'
 import { listKeys } from '../state/purge.js'
 import { StateOverlay } from '../state/state-overlay.js'
 import type { ContextCheckpoint } from '../state-schema.js'
-import { FeatureRecoveries } from './feature-recoveries.js'
+import { FeatureRecoveryCoordinator } from './feature-recovery-coordinator.js'
 import { UncheckpointedRecords } from './uncheckpointed-records.js'
 
 export interface EventRecoveryOptions extends ContextOptions {
@@ -92,7 +92,7 @@ class EventRecovery {
   }
 
   get #keySpace(): number {
-    return this.#payload?.keySpace ?? firstKeySpace(this.options.contextId)
+    return this.#payload?.keySpace ?? initialKeySpace(this.options.contextId)
   }
 
   #find(visit: (record: TransactionRecord) => void): Promise<UncheckpointedTransactions | undefined> {
@@ -224,11 +224,11 @@ class EventRecovery {
     return { position, payload }
   }
 
-  #recoverFeatures(newestAtMs: number): Promise<FeatureRecoveries> {
+  #recoverFeatures(newestAtMs: number): Promise<FeatureRecoveryCoordinator> {
     const overlay = new StateOverlay(this.options.store)
     const remaining = () =>
       this.recoveredLog.entries(this.options.group, this.#position.index + 1, this.#lastIndex)
-    return FeatureRecoveries.begin(
+    return FeatureRecoveryCoordinator.begin(
       this.options.features,
       { keySpace: this.#keySpace, overlay, remaining, newestAtMs },
       this.#payload

@@ -45,7 +45,7 @@ export class ContextRemoval {
     if (this.deps.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
     const { checkpointer, core, files } = this.deps
     await writePreservedStore(definition, { ...core, ...(await files.locate(definition)), checkpointer })
-    await this.#remove(definition, () => files.keepPreserved(definition))
+    await this.#remove(definition, () => files.removeIfNothingPreserved(definition))
   }
 
   /** Removes a context, and moves its data to quarantine. */
@@ -117,7 +117,7 @@ export class ContextRemoval {
     await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.deps.running(definition)?.store.closeStreams()
       await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))
-      await this.deps.files.returnUnused(definition)
+      await this.deps.files.undoReuseOffer(definition)
       await this.#removeState(definition, disposeOfFiles)
     })
     this.deps.unavailable.clear(definition)

@@ -1,9 +1,9 @@
 import { dirname } from 'node:path'
-import { type FileSystem, openIfExists, writeSynced } from '../../../storage/index.js'
+import { type FileSystem, openIfExists, writeFileAndSync } from '../../../storage/index.js'
 
 /** Durably creates or overwrites a small JSON file. A crash may leave a torn file, which `readJsonFile` treats as missing. */
 export async function writeJsonFile(fs: FileSystem, path: string, value: object): Promise<void> {
-  await writeSynced(fs, path, [Buffer.from(`${JSON.stringify(value)}\n`)])
+  await writeFileAndSync(fs, path, [Buffer.from(`${JSON.stringify(value)}\n`)])
   await fs.syncDirectory(dirname(path))
 }
 

@@ -229,17 +229,14 @@ export class Quarantine {
   }
 }
 
-/** A replica's directory, together with the dependencies needed to quarantine its files. */
-export type ReplicaDirectory = QuarantineOptions
-
-/** Returns the quarantine of the event storage that contains this replica. */
-export function quarantineForReplica(replica: ReplicaDirectory): Quarantine {
+/** Returns the quarantine of the event storage that contains `replica.directory`. */
+export function quarantineForReplica(replica: QuarantineOptions): Quarantine {
   return new Quarantine({ ...replica, directory: dirname(replica.directory) })
 }
 
 /** Moves files from a replica's directory to quarantine. The directory's label determines which context is recorded as their owner. */
 export async function quarantineFiles(
-  replica: ReplicaDirectory,
+  replica: QuarantineOptions,
   reason: QuarantineReason,
   files: readonly string[]
 ): Promise<void> {

@@ -15,7 +15,7 @@ import { LOG_START } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
 import type { CoreDeps } from '../event-store-options.js'
 import { findPlaceholderTokens } from '../integrity/placeholders.js'
-import { joinRanges } from '../integrity/token-ranges.js'
+import { mergeRanges } from '../integrity/token-ranges.js'
 import { BACKUP_CONTEXT_ID, PreservedState } from '../preserved/preserved-state.js'
 import type { Quarantine, QuarantineEntry } from './quarantine.js'
 
@@ -78,7 +78,7 @@ export class QuarantineReader {
     const source = LocalRecordSource.inDirectory(this.options.fs, directory, [this.options.suffix])
     const tokens: number[][] = []
     for await (const run of readIntactEvents(source, [from, to])) tokens.push(findPlaceholderTokens(run))
-    return joinRanges(tokens.flat().map(token => [token, token + 1]))
+    return mergeRanges(tokens.flat().map(token => [token, token + 1]))
   }
 
   /**

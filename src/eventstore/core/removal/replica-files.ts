@@ -17,7 +17,7 @@ import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelCheckQueue } from './label-check-queue.js'
-import type { Quarantine, QuarantineMetadata, ReplicaDirectory } from './quarantine.js'
+import type { Quarantine, QuarantineMetadata, QuarantineOptions } from './quarantine.js'
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
 import { RESTORED_DIRECTORY } from './spare-segments.js'
 
@@ -38,7 +38,7 @@ export class ReplicaFiles {
 
   constructor(private readonly options: ReplicaFilesOptions) {}
 
-  async locate({ directory }: ContextDefinition): Promise<ReplicaDirectory> {
+  async locate({ directory }: ContextDefinition): Promise<QuarantineOptions> {
     return { ...this.options, directory: await this.options.directories.resolve(directory) }
   }
 
@@ -93,7 +93,7 @@ export class ReplicaFiles {
   }
 
   /** Turns a member's returned files back into a preserved store if it has not received any data. Must run before its state is deleted. */
-  async returnUnused(definition: ContextDefinition): Promise<void> {
+  async undoReuseOffer(definition: ContextDefinition): Promise<void> {
     if (this.options.checkpointer.isBeingRemoved(definition.group)) return
     await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
   }
@@ -125,7 +125,7 @@ export class ReplicaFiles {
   }
 
   /** Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. */
-  async keepPreserved(definition: ContextDefinition): Promise<void> {
+  async removeIfNothingPreserved(definition: ContextDefinition): Promise<void> {
     const replica = await this.locate(definition)
     const isUsed =
       (await new PreservedState(replica).isComplete()) ||
@@ -143,7 +143,7 @@ export class ReplicaFiles {
   ): Promise<() => Promise<void>> {
     const { quarantine, log } = this.options
     const { name: context, cluster, contextId } = definition
-    await this.returnUnused(definition)
+    await this.undoReuseOffer(definition)
     const replica = await this.locate(definition)
     if (await new PreservedState(replica).syncIfComplete()) return async () => {}
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
@@ -181,13 +181,13 @@ export class ReplicaFiles {
   }
 
   /** Removes derived files, then the label, and finally the directory if nothing else is in it. */
-  async #clear(replica: ReplicaDirectory): Promise<void> {
+  async #clear(replica: QuarantineOptions): Promise<void> {
     await this.#removeDerived(replica)
     await removeLabel(replica)
   }
 
   /** Removes indexes and temporary files. */
-  async #removeDerived(replica: ReplicaDirectory): Promise<void> {
+  async #removeDerived(replica: QuarantineOptions): Promise<void> {
     await removeStagingDirectories(replica)
     await this.options.schema.removeFiles(replica)
     if (await replica.fs.isDirectory(replica.directory))

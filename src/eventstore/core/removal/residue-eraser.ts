@@ -3,11 +3,11 @@ import { StorageFullError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { CoreDeps } from '../event-store-options.js'
 import {
+  alternateKeySpace,
   bucketRange,
   contextBucket,
-  firstKeySpace,
+  initialKeySpace,
   KeyKind,
-  otherKeySpace,
   prefixEnd,
   writeKey
 } from '../state/keys.js'
@@ -157,9 +157,9 @@ export class ResidueEraser {
   }
 
   async #compact(contextId: number): Promise<void> {
-    const keySpace = firstKeySpace(contextId)
+    const keySpace = initialKeySpace(contextId)
     for (const kind of this.options.schema.keyKinds)
-      for (const space of [keySpace, otherKeySpace(keySpace)])
+      for (const space of [keySpace, alternateKeySpace(keySpace)])
         await this.options.store.compact(bucketRange(kind, space))
   }
 

@@ -35,17 +35,19 @@ export const AGGREGATE_ID_BYTES_MAX = 0xffff
 /** Length of the prefix (kind and key space) that every key of a context starts with. */
 export const BUCKET_BYTES = 5
 
-const OTHER_SPACE = 0x8000_0000
+const ALTERNATE_SPACE_OFFSET = 0x8000_0000
 
 /** Returns the key space of a new context. Context ids must be below 2^31. */
-export function firstKeySpace(contextId: number): number {
-  assert(contextId < OTHER_SPACE, 'context ids must be below 2^31')
+export function initialKeySpace(contextId: number): number {
+  assert(contextId < ALTERNATE_SPACE_OFFSET, 'context ids must be below 2^31')
   return contextId
 }
 
 /** Returns the context's other key space, given either of its two. */
-export function otherKeySpace(keySpace: number): number {
-  return keySpace < OTHER_SPACE ? keySpace + OTHER_SPACE : keySpace - OTHER_SPACE
+export function alternateKeySpace(keySpace: number): number {
+  return keySpace < ALTERNATE_SPACE_OFFSET
+    ? keySpace + ALTERNATE_SPACE_OFFSET
+    : keySpace - ALTERNATE_SPACE_OFFSET
 }
 
 /** Returns the key prefix for one kind of key in a key space. */

@@ -1,6 +1,6 @@
 import { batched, Mutex } from '../../../kernel/index.js'
 import type { KeyRange, KeyValueStore } from '../../../storage/index.js'
-import { bucketRange, contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from './keys.js'
+import { alternateKeySpace, bucketRange, contextBucket, initialKeySpace, KeyKind, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
 
@@ -79,9 +79,9 @@ export class KeySpacePurger {
 
   /** Deletes both key spaces of a context. If a crash leaves keys behind, they only waste space, because context ids are never reused. */
   async purgeContext(contextId: number): Promise<void> {
-    const keySpace = firstKeySpace(contextId)
+    const keySpace = initialKeySpace(contextId)
     await this.purge(keySpace)
-    await this.purge(otherKeySpace(keySpace))
+    await this.purge(alternateKeySpace(keySpace))
   }
 
   /** Resolves when all purges requested so far have finished. */

@@ -24,7 +24,7 @@ export interface Condition extends Selection {
 }
 
 /** Records how far a condition has been checked. The values depend only on applied entries, so they are valid on every member. */
-export interface CheckProgress {
+export interface ConditionCheckProgress {
   /** No event before this token violated the condition. */
   readonly head: number
   /** Number of tag changes that had been applied when the check started. */
@@ -88,7 +88,7 @@ export function encodeAnyTagCondition(from: number, tags: readonly { key: Buffer
 }
 
 /** Estimates, without parsing a message, the maximum number of bytes that the message and its parsed criteria will occupy in memory. */
-export function selectionBytesMax({ length }: Buffer): number {
+export function estimateSelectionMemoryBytes({ length }: Buffer): number {
   return 2 * length + Math.min(length * OBJECT_BYTES_PER_BYTE, OBJECT_BYTES_MAX)
 }
 

@@ -48,17 +48,17 @@ export function encodeTerm(value: Buffer, key?: Buffer): Term {
 }
 
 /** Returns the encoded key field of a tag's term, or an empty string for a name. */
-export function keyField(term: Term): string {
+export function termKeyField(term: Term): string {
   const length = term.charCodeAt(0)
   return term.slice(1 + (length === HASHED ? HASH_BYTES : length))
 }
 
 /** Returns the key of a tag, or undefined if the term holds only the hash of the key. */
 export function decodeTagKey(tag: Term): Buffer | undefined {
-  return decodeKeyField(keyField(tag))
+  return decodeKeyField(termKeyField(tag))
 }
 
-/** Decodes a result of `keyField`. Returns undefined if the field holds only the hash of the key. */
+/** Decodes a result of `termKeyField`. Returns undefined if the field holds only the hash of the key. */
 export function decodeKeyField(field: string): Buffer | undefined {
   return field.charCodeAt(0) === HASHED ? undefined : Buffer.from(field.slice(1), 'latin1')
 }

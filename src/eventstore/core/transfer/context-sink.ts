@@ -16,7 +16,7 @@ import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
 
 /** The data received so far, which is not visible to readers yet. After an interrupted transfer, the data is kept for the next attempt. */
-export interface Staging {
+export interface StagedTransfer {
   readonly segments: SegmentStaging
   readonly state: StateStaging
 }
@@ -26,7 +26,7 @@ export interface ContextSinkOptions {
   readonly current: ContextState
   /** If set, the transfer reuses these files instead of the files of `current`. */
   readonly returned: ReturnedFiles | undefined
-  readonly staging: Staging
+  readonly staging: StagedTransfer
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
   readonly onEnd: (installed: boolean) => Promise<void>
 }

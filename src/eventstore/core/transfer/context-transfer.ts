@@ -7,9 +7,9 @@ import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextState } from '../context-state.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
-import { firstKeySpace, otherKeySpace } from '../state/keys.js'
+import { alternateKeySpace, initialKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
-import { ContextSink, type Staging } from './context-sink.js'
+import { ContextSink, type StagedTransfer } from './context-sink.js'
 import { ContextSource } from './context-source.js'
 import { decodeManifest } from './manifest.js'
 import { nextStagingNumber, removeStagingDirectories, stagingDirectoryName } from './segment-install.js'
@@ -41,7 +41,7 @@ const STAGING_RETENTION_MS = 10 * 60_000
 /** Sends a context's state to peers, and receives it from a peer. */
 export class ContextTransfer implements StateTransfer {
   #openSources = 0
-  #staging: Staging | undefined
+  #staging: StagedTransfer | undefined
   #sink: ContextSink | undefined
   /** Resumes retention. An incoming transfer pauses retention, because it may reuse local files that would otherwise be removed. */
   #releaseOwn = () => {}
@@ -108,7 +108,7 @@ export class ContextTransfer implements StateTransfer {
       )
     const { contextId, directory, suffix } = state.options
     const {
-      keySpace = firstKeySpace(contextId),
+      keySpace = initialKeySpace(contextId),
       installed: _,
       ...checkpoint
     } = newest.payload as ContextCheckpoint
@@ -195,7 +195,7 @@ export class ContextTransfer implements StateTransfer {
     return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
   }
 
-  async #openStaging(ownDirectory: string | undefined): Promise<Staging> {
+  async #openStaging(ownDirectory: string | undefined): Promise<StagedTransfer> {
     this.#discardTimer?.cancel()
     await this.context.purged()
     await this.#discards.idle()
@@ -206,7 +206,7 @@ export class ContextTransfer implements StateTransfer {
     const { store, schema } = state.options
     this.#staging = {
       segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
-      state: new StateStaging(store, schema.keyKinds, otherKeySpace(state.keySpace), this.options.purge)
+      state: new StateStaging(store, schema.keyKinds, alternateKeySpace(state.keySpace), this.options.purge)
     }
     return this.#staging
   }

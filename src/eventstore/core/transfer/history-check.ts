@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
   ForkedStateError,
-  findStamp,
+  findTransactionStamp,
   OfflineSegments,
   type SegmentDirectory,
   type SegmentSummary,
@@ -31,7 +31,7 @@ export async function requireSameHistory(
     throw new ForkedStateError(
       `This node has ${token + 1} events, but the leader's state has only ${nextToken}`
     )
-  if (segments.retention.isOffloaded(last.segment) || staging.continues(last)) return
+  if (segments.retention.isOffloaded(last.segment) || staging.containsSegment(last)) return
   const theirs = await staging.stampAt(token)
   const mine = theirs && (await readLastStamp(options, last))
   if (mine !== undefined && !isDeepStrictEqual(mine, theirs))
@@ -43,7 +43,9 @@ async function readLastStamp(
   last: SegmentSummary
 ): Promise<TransactionStamp | undefined> {
   try {
-    return await findStamp(last.nextToken - 1, visit => new OfflineSegments(location).scan(last, visit))
+    return await findTransactionStamp(last.nextToken - 1, visit =>
+      new OfflineSegments(location).scan(last, visit)
+    )
   } catch (error) {
     if (error instanceof StorageCorruptionError) return undefined
     throw error

@@ -11,7 +11,7 @@ import {
   segmentFileName,
   unlinkEventFile
 } from '../../../storage/index.js'
-import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
+import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
 import type { InstalledSegments } from '../state-schema.js'
 
 /** Subdirectory of a context's directory. When a node rejoins the context, the files of its preserved store are kept here for reuse. */
@@ -34,7 +34,7 @@ export function nextStagingNumber(installed: InstalledSegments | undefined): num
  * already durable, so this is idempotent and safe to retry after a crash.
  */
 export async function finishInstall(
-  location: ReplicaDirectory,
+  location: QuarantineOptions,
   { installed, segments }: { readonly installed?: InstalledSegments; readonly segments: SegmentCheckpoint }
 ): Promise<void> {
   if (installed === undefined) return

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { join } from 'node:path'
 import {
-  findStamp,
+  findTransactionStamp,
   isSameSegment,
   OfflineSegments,
   type OpenFile,
@@ -98,7 +98,7 @@ export class SegmentStaging {
   }
 
   /** Returns true if the transfer reused or extended a local segment, which proves that the received state contains all of its bytes. */
-  continues(mine: SegmentSummary): boolean {
+  containsSegment(mine: SegmentSummary): boolean {
     if (this.offered.some(offered => isSameSegment(offered, mine))) return true
     const staged = this.#staged.get(mine.segment)
     return staged !== undefined && staged.copied >= mine.dataLength
@@ -109,7 +109,7 @@ export class SegmentStaging {
     const offered = this.offered.findLast(({ segment }) => segment <= token)
     if (offered === undefined || !this.#staged.has(offered.segment)) return undefined
     const files = new OfflineSegments({ ...this.options, directory: this.#directory })
-    return findStamp(token, visit => files.scan(offered, visit))
+    return findTransactionStamp(token, visit => files.scan(offered, visit))
   }
 
   /** Fsyncs the directory entries of the received files. After this, they only need to be moved to the context's directory. */

@@ -4,7 +4,7 @@ import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import {
   type AggregateEventsRequest,
   firstRemainingSequence,
@@ -17,8 +17,8 @@ import {
   firstDcbToken
 } from './aggregate-state.js'
 import { AggregateEntry, encodeAppendEntry, restoreAppendEntry } from './append-entry.js'
-import { type ConditionalAppender, PositionedAppend } from './positioned-append.js'
-import { invalidSequenceError, SequenceCheck, type TransactionReservations } from './sequence-check.js'
+import { type ConditionalAppender, DcbAggregateAppend } from './dcb-aggregate-append.js'
+import { invalidSequenceError, SequenceReserver, type TransactionReservations } from './sequence-reserver.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 
 const NEVER_CANCELLED: Cancellable = { cancelled: false }
@@ -36,14 +36,14 @@ export interface AggregateDeps {
 
 /** Implements the RPCs of the EventStore service that append and read aggregate events. */
 export class AggregateApi {
-  readonly #sequences: SequenceCheck
+  readonly #sequences: SequenceReserver
 
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<AggregateState>,
     private readonly deps: AggregateDeps
   ) {
-    this.#sequences = new SequenceCheck(store, () => state.current.context.index)
+    this.#sequences = new SequenceReserver(store, () => state.current.context.index)
   }
 
   /**
@@ -55,15 +55,15 @@ export class AggregateApi {
     const { store, state } = this
     const { dcb } = this.deps
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
-    throwIfRefused(checkTransactionSize(events.length, bytes, store.limits))
+    throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
     checkEvents(events)
     const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
     const scan = state.current.scan(entry)
-    throwIfRefused(checkAggregates(scan))
+    throwIfServerError(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
     const slicer = store.createTimeSlicer(caller)
-    return new PositionedAppend({ store, state, appends: dcb.appends }, { events, scan }, slicer).run()
+    return new DcbAggregateAppend({ store, state, appends: dcb.appends }, { events, scan }, slicer).run()
   }
 
   /**
@@ -160,7 +160,7 @@ export class AggregateApi {
     let isStored = false
     try {
       const result = await this.store.propose(entry)
-      throwIfRefused(result)
+      throwIfServerError(result)
       isStored = result !== CONTEXT_CONVERTED
       return isStored
     } finally {

@@ -1,6 +1,6 @@
 import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
-import type { AggregateRun, RunRead } from '../../core/index/extent-index.js'
+import type { AggregateRun, RunReadRange } from '../../core/index/extent-index.js'
 
 /** The request of EventStore.ListAggregateEvents. */
 export interface AggregateEventsRequest {
@@ -19,7 +19,7 @@ export interface AggregateRange {
 }
 
 /** The subset of a context's state that is needed to read aggregates. */
-export type AggregateSource = Pick<StateServices, 'index' | 'segments' | 'options'>
+export type AggregateReadDeps = Pick<StateServices, 'index' | 'segments' | 'options'>
 
 const EVENTS_PER_READ = 128
 /** How long events are assumed to remain in the operating system's page cache after they have been read. */
@@ -31,7 +31,7 @@ const BYTES_PER_READ = 512 * 1024
  * batch is yielded before it, so that the caller can wait for memory. Throws AXONIQ-9000 if retention has deleted a requested event.
  */
 export async function* readAggregateEvents(
-  state: AggregateSource,
+  state: AggregateReadDeps,
   request: AggregateRange
 ): AsyncGenerator<Buffer[]> {
   const { aggregateId, from, to } = request
@@ -74,7 +74,7 @@ export async function* readAggregateEvents(
 
 /** Returns the first sequence number after an aggregate's deleted classic events, or 0 if none were deleted. */
 export async function firstRemainingSequence(
-  { index, segments }: AggregateSource,
+  { index, segments }: AggregateReadDeps,
   aggregateId: string
 ): Promise<number> {
   if (segments.firstToken === 0) return 0
@@ -104,7 +104,7 @@ function eventsDeletedError(aggregateId: string, remaining: number): ServerError
   )
 }
 
-function repeatsLastRead({ lastRead }: AggregateRun, { from, to, atMs }: RunRead): boolean {
+function repeatsLastRead({ lastRead }: AggregateRun, { from, to, atMs }: RunReadRange): boolean {
   if (lastRead === undefined) return false
   return lastRead.from <= from && to <= lastRead.to && atMs - lastRead.atMs <= PAGE_CACHE_MS
 }

@@ -5,18 +5,23 @@ import { hasClassicEvents, scanFrames, type TransactionScan } from '../../core/a
 import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
-import type { CheckProgress, Criteria, DeletedEvents, MatchedEvent } from '../../core/tags/criteria.js'
+import type {
+  ConditionCheckProgress,
+  Criteria,
+  DeletedEvents,
+  MatchedEvent
+} from '../../core/tags/criteria.js'
 import { readEventCount, readEventFrames } from './append-entry.js'
-import { checkSequences } from './sequence-check.js'
+import { checkSequences } from './sequence-reserver.js'
 
 /** The aggregate state's dependencies on other features. They are used in DCB contexts, where aggregate events are looked up by tag. */
 export interface AggregateStateDeps {
   readonly dcb: {
-    readonly now: CheckProgress
+    readonly now: ConditionCheckProgress
     search(criteria: Criteria, slicer: TimeSlicer): EventSearch
     keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]>
   }
-  readonly retention: { readonly tombstones: DeletedAggregates }
+  readonly retention: { readonly tombstones: AggregateTombstones }
 }
 
 /** A search for the events that match some criteria. All ranges are `from` ≤ token < `to`. */
@@ -28,7 +33,7 @@ export interface EventSearch {
 }
 
 /** Looks up deleted aggregate events in the tombstones that retention has left. */
-export interface DeletedAggregates extends DeletedEvents {
+export interface AggregateTombstones extends DeletedEvents {
   aggregateType(id: Buffer): Promise<Buffer | undefined>
   keysWithValue(value: Buffer, from: number): Promise<Buffer[]>
 }

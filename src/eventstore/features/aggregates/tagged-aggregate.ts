@@ -5,7 +5,7 @@ import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { Criteria } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY, encodeTerm } from '../../core/tags/terms.js'
 import { firstRemainingSequence, readAggregateEvents } from './aggregate-reader.js'
-import type { AggregateState, DeletedAggregates, EventSearch } from './aggregate-state.js'
+import type { AggregateState, AggregateTombstones, EventSearch } from './aggregate-state.js'
 
 /** An event of an aggregate in a DCB context. */
 export interface AggregateEvent {
@@ -123,7 +123,7 @@ export class TaggedAggregate {
     return distinctTypes(types.filter(type => type !== undefined))
   }
 
-  get #tombstones(): DeletedAggregates {
+  get #tombstones(): AggregateTombstones {
     return this.state.deps.retention.tombstones
   }
 

@@ -1,9 +1,9 @@
 import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
 import { type AppendLimits, checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeTagged } from '../../core/append/stored-event.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import { type Condition, readSelection } from '../../core/tags/criteria.js'
-import { checkTaggedMessage, type DcbOptions } from './tag-limits.js'
+import { type DcbOptions, validateAndCountTags } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
 const RequestField = { condition: 10, event: 18, retriedFrom: 80_000 } as const
@@ -37,7 +37,7 @@ export class AppendRequest {
   }
 
   #addEvent(event: Buffer): void {
-    this.#tags += checkTaggedMessage(event, this.options)
+    this.#tags += validateAndCountTags(event, this.options)
     const { transactionTagsMax } = this.options
     if (this.#tags > transactionTagsMax)
       throw new ServerError(
@@ -46,7 +46,7 @@ export class AppendRequest {
       )
     const stored = this.accept(encodeTagged(event))
     this.#bytes += stored.length
-    throwIfRefused(checkTransactionSize(this.events.length + 1, this.#bytes, this.limits))
+    throwIfServerError(checkTransactionSize(this.events.length + 1, this.#bytes, this.limits))
     this.events.push(stored)
   }
 
@@ -58,7 +58,7 @@ export class AppendRequest {
         { status: GrpcStatus.INVALID_ARGUMENT }
       )
     this.#bytes += bytes.length
-    throwIfRefused(checkTransactionSize(this.events.length, this.#bytes, this.limits))
+    throwIfServerError(checkTransactionSize(this.events.length, this.#bytes, this.limits))
     const { from, criteria } = readSelection(bytes, this.options.criteriaTermsMax)
     this.condition = { from, criteria, bytes }
   }

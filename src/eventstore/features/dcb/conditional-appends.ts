@@ -2,11 +2,11 @@ import { ServerError } from '../../../wire/index.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
 import type { Cancellable, TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type CheckProgress, type Condition, matchesTerms } from '../../core/tags/criteria.js'
+import { type Condition, type ConditionCheckProgress, matchesTerms } from '../../core/tags/criteria.js'
 import { eventTerms } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
 import { ConflictMonitor } from './conflicts.js'
-import { DcbEntry, encodeAppendIf } from './dcb-entries.js'
+import { DcbEntry, encodeConditionalAppend } from './dcb-entries.js'
 import type { Conflict, DcbState } from './dcb-state.js'
 import { findTransaction, readEventIdentifier } from './find-transaction.js'
 import { SlowCheckMonitor } from './slow-checks.js'
@@ -57,7 +57,7 @@ export class ConditionalAppends {
   async append(
     request: Pick<AppendRequest, 'condition' | 'events'>,
     slicer: TimeSlicer,
-    since?: CheckProgress
+    since?: ConditionCheckProgress
   ): Promise<AppendResult | Conflict> {
     for (let round = 1; ; round++) {
       const outcome = await this.#checkAndPropose(request, slicer, since)
@@ -68,7 +68,7 @@ export class ConditionalAppends {
   async #checkAndPropose(
     { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
     slicer: TimeSlicer,
-    since?: CheckProgress
+    since?: ConditionCheckProgress
   ): Promise<AppendResult | Conflict> {
     const { now } = this.#state
     const isMet =
@@ -79,7 +79,7 @@ export class ConditionalAppends {
       : await this.slowChecks.measure(condition, () => this.#check(condition, slicer, since))
     if ('conflict' in checked) return checked
     const header = this.store.header(DcbEntry.appendIf)
-    const entry = encodeAppendIf(header, { checked, condition: condition?.bytes }, events)
+    const entry = encodeConditionalAppend(header, { checked, condition: condition?.bytes }, events)
     const { proposed } = this.#state
     if (condition !== undefined) proposed.set(entry, condition)
     try {
@@ -96,8 +96,8 @@ export class ConditionalAppends {
   async #check(
     condition: Condition,
     slicer: TimeSlicer,
-    since?: CheckProgress
-  ): Promise<CheckProgress | Conflict> {
+    since?: ConditionCheckProgress
+  ): Promise<ConditionCheckProgress | Conflict> {
     const { tagChanges } = this.#state.now
     const outcome = await this.#search(condition, slicer, since)
     if (!('conflict' in outcome)) return outcome
@@ -109,8 +109,8 @@ export class ConditionalAppends {
   #search(
     condition: Condition,
     slicer: TimeSlicer,
-    since?: CheckProgress
-  ): Promise<CheckProgress | Conflict> {
+    since?: ConditionCheckProgress
+  ): Promise<ConditionCheckProgress | Conflict> {
     return this.state.read(async dcb => {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {

@@ -6,54 +6,54 @@ import {
   entryBody,
   writeEntryHeader
 } from '../../core/entry.js'
-import type { CheckProgress } from '../../core/tags/criteria.js'
+import type { ConditionCheckProgress } from '../../core/tags/criteria.js'
 
 /** The log entry kinds of the DCB feature. */
 export const DcbEntry = { appendIf: 7, addTags: 8, removeTags: 9 } as const
 
 /** The condition of an `appendIf` entry, and how far the leader has checked it. */
 export interface CheckedCondition {
-  readonly checked: CheckProgress
+  readonly checked: ConditionCheckProgress
   /** An encoded `ConsistencyCondition`, or undefined for an unconditional append. */
   readonly condition: Buffer | undefined
 }
 
 /** Offsets in an `appendIf` entry: `u32 count, u48 head, u48 tagChanges, i32 length` (−1 without a condition), condition, event frames. */
-const COUNT_AT = ENTRY_HEADER_BYTES
-const HEAD_AT = COUNT_AT + 4
-const CHANGES_AT = HEAD_AT + 6
-const LENGTH_AT = CHANGES_AT + 6
-const CONDITION_AT = LENGTH_AT + 4
+const COUNT_OFFSET = ENTRY_HEADER_BYTES
+const HEAD_OFFSET = COUNT_OFFSET + 4
+const CHANGES_OFFSET = HEAD_OFFSET + 6
+const LENGTH_OFFSET = CHANGES_OFFSET + 6
+const CONDITION_OFFSET = LENGTH_OFFSET + 4
 
-export function encodeAppendIf(
+export function encodeConditionalAppend(
   header: EntryHeader,
   { checked, condition }: CheckedCondition,
   events: readonly Buffer[]
 ): Buffer {
-  const entry = encodeEventFrames(events, CONDITION_AT + (condition?.length ?? 0))
+  const entry = encodeEventFrames(events, CONDITION_OFFSET + (condition?.length ?? 0))
   writeEntryHeader(header, entry)
-  entry.writeUInt32BE(events.length, COUNT_AT)
-  entry.writeUIntBE(checked.head, HEAD_AT, 6)
-  entry.writeUIntBE(checked.tagChanges, CHANGES_AT, 6)
-  entry.writeInt32BE(condition?.length ?? -1, LENGTH_AT)
-  condition?.copy(entry, CONDITION_AT)
+  entry.writeUInt32BE(events.length, COUNT_OFFSET)
+  entry.writeUIntBE(checked.head, HEAD_OFFSET, 6)
+  entry.writeUIntBE(checked.tagChanges, CHANGES_OFFSET, 6)
+  entry.writeInt32BE(condition?.length ?? -1, LENGTH_OFFSET)
+  condition?.copy(entry, CONDITION_OFFSET)
   return entry
 }
 
-export function decodeAppendIf(entry: Buffer): CheckedCondition {
-  const length = entry.readInt32BE(LENGTH_AT)
+export function decodeCheckedCondition(entry: Buffer): CheckedCondition {
+  const length = entry.readInt32BE(LENGTH_OFFSET)
   return {
-    checked: { head: entry.readUIntBE(HEAD_AT, 6), tagChanges: entry.readUIntBE(CHANGES_AT, 6) },
-    condition: length < 0 ? undefined : entry.subarray(CONDITION_AT, CONDITION_AT + length)
+    checked: { head: entry.readUIntBE(HEAD_OFFSET, 6), tagChanges: entry.readUIntBE(CHANGES_OFFSET, 6) },
+    condition: length < 0 ? undefined : entry.subarray(CONDITION_OFFSET, CONDITION_OFFSET + length)
   }
 }
 
-export function decodeAppendIfEvents(entry: Buffer): { count: number; frames: Buffer } {
-  const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_AT))
-  const frames = entry.subarray(CONDITION_AT + conditionBytes)
+export function decodeConditionalAppendEvents(entry: Buffer): { count: number; frames: Buffer } {
+  const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_OFFSET))
+  const frames = entry.subarray(CONDITION_OFFSET + conditionBytes)
   // Copy the frames if they are small. Recent frames are cached, and a view would keep a large condition in memory, unaccounted for.
   return {
-    count: entry.readUInt32BE(COUNT_AT),
+    count: entry.readUInt32BE(COUNT_OFFSET),
     frames: conditionBytes > frames.length ? Buffer.from(frames) : frames
   }
 }

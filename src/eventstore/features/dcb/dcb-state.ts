@@ -13,19 +13,24 @@ import type { AppendResult, FeatureState, StateServices } from '../../core/featu
 import { TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
-  type CheckProgress,
+  type ConditionCheckProgress,
   type Criteria,
   type DeletedEvents,
   matches,
   readSelection,
   type Selection
 } from '../../core/tags/criteria.js'
-import { DcbEntry, decodeAppendIf, decodeAppendIfEvents, decodeTagChange } from './dcb-entries.js'
+import {
+  DcbEntry,
+  decodeCheckedCondition,
+  decodeConditionalAppendEvents,
+  decodeTagChange
+} from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
-import { type AppliedTransformations, IndexVersions } from './index/index-versions.js'
 import type { TagIndex } from './index/tag-index.js'
+import { type AppliedTransformations, VersionedTagIndex } from './index/versioned-tag-index.js'
 import { type SavedTagChanges, TagChanges } from './tag-changes.js'
-import { keysWithValue } from './tag-keys.js'
+import { findTagKeysByValue } from './tag-keys.js'
 import { type SearchScope, TagSearch } from './tag-search.js'
 
 /** The result of an append whose condition is not met. `conflict` is the token of an event that violates the condition. */
@@ -51,7 +56,7 @@ const UNINDEXED_EVENTS_MAX = 10_000
 /** Applies conditional appends and tag changes. Results depend only on the events and their tags, never on the state of the index. */
 export class DcbState implements FeatureState<SavedTagChanges | undefined>, SearchScope {
   readonly segments: EventSegments
-  readonly indexes: IndexVersions
+  readonly indexes: VersionedTagIndex
   readonly changes: TagChanges
   /** The decoded conditions of the entries that this node is proposing, so that `prepare` does not have to decode them again. */
   readonly proposed = new Map<Buffer, Selection>()
@@ -65,7 +70,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     private readonly deps: DcbStateDeps
   ) {
     this.segments = context.segments
-    this.indexes = new IndexVersions(context, deps.transformations)
+    this.indexes = new VersionedTagIndex(context, deps.transformations)
     this.changes = new TagChanges(context.overlay, context.keySpace, saved)
   }
 
@@ -104,18 +109,18 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   /** See `keysWithValue` in `tag-keys.ts`. */
   keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]> {
-    return keysWithValue(this, value, range)
+    return findTagKeysByValue(this, value, range)
   }
 
   /** The current head and tag change count. A condition check that starts now covers everything up to this point. */
-  get now(): CheckProgress {
+  get now(): ConditionCheckProgress {
     return { head: this.segments.nextToken, tagChanges: this.changes.count }
   }
 
   /**
    * Fast path: returns true if in-memory state proves that nothing after `checked` violates the condition. Otherwise, use `findConflict`.
    */
-  isDefinitelyMet(condition: Selection, checked: CheckProgress): boolean {
+  isDefinitelyMet(condition: Selection, checked: ConditionCheckProgress): boolean {
     const { count, unchangedFrom } = this.changes
     if (checked.tagChanges < count && condition.from < unchangedFrom) return false
     const from = Math.max(condition.from, checked.head)
@@ -128,7 +133,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   /** Returns the token of an event that violates the condition, considering only the events stored or retagged since `checked`. */
   async findConflict(
     { from, criteria }: Selection,
-    checked: CheckProgress,
+    checked: ConditionCheckProgress,
     slicer: TimeSlicer
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
@@ -218,7 +223,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   #prepareAppend(entry: Buffer): Promise<void> | undefined {
-    const { checked, condition: bytes } = decodeAppendIf(entry)
+    const { checked, condition: bytes } = decodeCheckedCondition(entry)
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     const condition =
       bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
@@ -242,7 +247,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   #append(entry: CommittedEntry, storedAtMs: number): AppendResult {
-    const { count, frames } = decodeAppendIfEvents(entry.data)
+    const { count, frames } = decodeConditionalAppendEvents(entry.data)
     return this.context.storeEvents(entry, { storedAtMs, frames, scan: scanFrames(frames, count) })
   }
 }

@@ -1,12 +1,12 @@
 import { FieldReader, GrpcStatus, readTagText, ServerError } from '../../../wire/index.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
 import { readEventAt } from './match-reader.js'
-import { checkTaggedMessage, type DcbOptions } from './tag-limits.js'
+import { type DcbOptions, validateAndCountTags } from './tag-limits.js'
 
 /** Protobuf tag of the `sequence` field, which is the same in all three requests (dcb.proto). */
 const SEQUENCE = 8
@@ -50,11 +50,11 @@ export class TagApi {
 
   async #change(kind: number, request: Buffer): Promise<void> {
     const { store } = this
-    checkTaggedMessage(request, this.options)
+    validateAndCountTags(request, this.options)
     const token = readPosition(request)
     const original = encodeEventTags(await this.#stored(token))
     const change = { token, tagsMax: this.options.eventTagsMax, original, request }
-    throwIfRefused(await store.propose(encodeTagChange(store.header(kind), change)))
+    throwIfServerError(await store.propose(encodeTagChange(store.header(kind), change)))
   }
 
   async #stored(token: number): Promise<EventTags> {

@@ -12,7 +12,7 @@ const KEYS_MAX = 1000
  * outside that range. Omits tags that were added after an event was stored, and keys that the index holds only as a hash. Throws
  * AXONIQ-2001 if there are more than 1,000 keys.
  */
-export async function keysWithValue(
+export async function findTagKeysByValue(
   { segments, index }: SearchScope,
   value: Buffer,
   { from, to, slicer }: { readonly from: number; readonly to: number; readonly slicer: TimeSlicer }

@@ -17,7 +17,7 @@ export interface DcbOptions {
  * Validates a `TaggedEvent` or a tag change request, and returns the number of tags. Both messages keep their tags in the same field.
  * Throws if a limit is exceeded or if clients would be unable to decode the event.
  */
-export function checkTaggedMessage(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
+export function validateAndCountTags(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
   const reader = new FieldReader(message)
   let tags = 0
   let events = 0

@@ -9,11 +9,11 @@ import {
 } from '../../core/tags/criteria.js'
 import { eventTerms, type Term } from '../../core/tags/terms.js'
 import {
-  completeUpTo,
   encodeLocation,
   type Match,
   mergeMatches,
-  type SearchRange
+  type SearchRange,
+  searchedRangeEnd
 } from './index/posting-list.js'
 import { PostingListSearch, pruneCriteria } from './index/posting-list-search.js'
 import { UnusableTableError } from './index/sstable.js'
@@ -174,7 +174,7 @@ export class TagSearch {
         const more =
           possible.length === 0 ? [] : await new PostingListSearch(source, this.slicer).find(possible, within)
         found.push(...more)
-        next = completeUpTo(more, within)
+        next = searchedRangeEnd(more, within)
         source = index.sourceOf(next)
       } while (
         source !== undefined &&
@@ -225,7 +225,10 @@ export class TagSearch {
     let candidates = stored
     const requestedTags = this.scope.ignoresAddedTags ? [] : criteria.flatMap(({ tags }) => tags)
     for (const tag of new Set(requestedTags)) {
-      const tokens = await changes.tokensWithAddedTag(tag, { ...range, to: completeUpTo(candidates, range) })
+      const tokens = await changes.tokensWithAddedTag(tag, {
+        ...range,
+        to: searchedRangeEnd(candidates, range)
+      })
       const added = tokens.map(token => ({ token }))
       candidates = mergeMatches(candidates, added, range.limit)
       if (slicer.spend(WorkCost.key)) await slicer.pause()
@@ -239,6 +242,6 @@ export class TagSearch {
         found.push(candidate)
       if (slicer.spend(cost)) await slicer.pause()
     }
-    return { found, next: completeUpTo(candidates, range) }
+    return { found, next: searchedRangeEnd(candidates, range) }
   }
 }

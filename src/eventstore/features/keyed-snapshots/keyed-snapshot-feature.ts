@@ -3,7 +3,7 @@ import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
 import { type KeyedSnapshot, KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
@@ -26,7 +26,7 @@ export class KeyedSnapshotApi {
   /** Stores a snapshot (Add), replacing any with the same key and sequence. If `prune` is set, deletes those with a lower sequence. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
     checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
-    throwIfRefused(checkTransactionSize(1, snapshot.length, this.store.limits))
+    throwIfServerError(checkTransactionSize(1, snapshot.length, this.store.limits))
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
     const isDone = await this.#propose(kind, hashSnapshotKey(key), encodeSequence(sequence), snapshot)
     if (!isDone) await this.delete(key, sequence)

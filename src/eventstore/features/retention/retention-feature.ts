@@ -116,6 +116,6 @@ export const retentionFeature = defineFeature({
 })
 
 /** Returns the first undeleted token of a checkpoint or manifest. Intended for tools that run without an event store. */
-export function savedFirstToken(saved: SavedFeatures | undefined): number {
+export function firstTokenOfCheckpoint(saved: SavedFeatures | undefined): number {
   return (saved?.[NAME] as SavedRetention | undefined)?.deletedBefore ?? 0
 }

@@ -4,7 +4,7 @@ import type { StateServices } from '../../core/feature.js'
 import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import { contextBucket } from '../../core/state/keys.js'
 import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
-import { AGGREGATE_KEY, decodeKeyField, encodeTerm, keyField, type Term } from '../../core/tags/terms.js'
+import { AGGREGATE_KEY, decodeKeyField, encodeTerm, type Term, termKeyField } from '../../core/tags/terms.js'
 
 /**
  * Records that events with a given tag or name have been deleted.
@@ -31,7 +31,8 @@ export function createTombstone(term: Term, token: number, typeTag?: Term): Tomb
   value.writeUIntBE(token, 0, TOKEN_BYTES)
   return {
     key: keyOf(term),
-    value: typeTag === undefined ? value : Buffer.concat([value, Buffer.from(keyField(typeTag), 'latin1')])
+    value:
+      typeTag === undefined ? value : Buffer.concat([value, Buffer.from(termKeyField(typeTag), 'latin1')])
   }
 }
 
@@ -124,7 +125,7 @@ export class Tombstones implements DeletedEvents {
 
 function keyOf(term: Term): Buffer {
   const bytes = Buffer.from(term, 'latin1')
-  const keyAt = term.length - keyField(term).length
+  const keyAt = term.length - termKeyField(term).length
   const digest = hash('sha256', bytes.subarray(0, keyAt), 'buffer')
   return Buffer.concat([digest.subarray(0, HASH_BYTES), bytes.subarray(keyAt)])
 }

@@ -11,7 +11,7 @@ import { encodePositioned, encodeUntagged } from '../../core/append/stored-event
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import { encodeScheduleBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { recoverSchedules } from './schedule-recovery.js'
 import { ScheduleState, type ScheduleStateDeps } from './schedule-state.js'
@@ -42,8 +42,8 @@ export class ScheduleApi {
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
     checkEvents([event])
-    throwIfRefused(checkTransactionSize(1, event.length, this.store.limits))
-    if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
+    throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
+    if (isDomainEvent) throwIfServerError(checkAggregate(aggregateIdentifier, sequenceNumber))
     const stored = this.deps.dcb.isActive ? encodePositioned(event) : event
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
@@ -52,7 +52,7 @@ export class ScheduleApi {
   async scheduleDcbEvent(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     this.deps.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
-    throwIfRefused(checkTransactionSize(1, event.length, this.store.limits))
+    throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeUntagged(event) })
   }
 

@@ -3,7 +3,7 @@ import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import {
   ENTRY_CHECK_FEATURE_VERSION,
   invalidSnapshotError,
@@ -46,15 +46,15 @@ export class SnapshotApi {
     const { store } = this
     const head = scanEvent(event)
     checkEvents([event])
-    throwIfRefused(checkTransactionSize(1, event.length, store.limits))
-    throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
+    throwIfServerError(checkTransactionSize(1, event.length, store.limits))
+    throwIfServerError(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
     const { options } = this.deps
     const isDcb = this.deps.dcb.isActive
     if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
     const isChecked =
       !isDcb && (options.checkSnapshotSequence || store.featureVersion < ENTRY_CHECK_FEATURE_VERSION)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
-    throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
+    throwIfServerError(await store.propose(encodeEntry(store.header(kind), event)))
   }
 
   /**

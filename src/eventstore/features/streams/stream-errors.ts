@@ -15,7 +15,7 @@ export function unknownStreamError(context: string, id: string): ServerError {
 }
 
 /** Creates the error that closes a stream when this node stops serving it. Clients reopen a stream only after an error. */
-export function notServedError(context: string): ServerError {
+export function streamsNoLongerServedError(context: string): ServerError {
   return new ServerError(
     'AXONIQ-1400',
     `This node no longer serves the persistent streams of context ${context}. Reopen the stream to resume after the last acknowledged event`

@@ -6,7 +6,7 @@ import type {
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import { DeliveryManager } from './delivery/delivery-manager.js'
 import { EventPartitioner } from './event-partitioner.js'
 import { invalidRequestError } from './stream-errors.js'
@@ -117,7 +117,7 @@ export class StreamApi {
     const result = await store.propose(
       encodeEntry(store.header(StreamEntry.change), Buffer.from(JSON.stringify(change)))
     )
-    throwIfRefused(result)
+    throwIfServerError(result)
     return result === true
   }
 

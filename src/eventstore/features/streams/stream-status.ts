@@ -23,7 +23,7 @@ export function streamStatuses(
     const segments = positions.map((position, segment) => {
       const found = delivery?.leases.get(segment)
       const lease = found?.generation === generation ? found : undefined
-      const passed = Math.max(lease?.passedToken ?? position, store.firstToken() - 1)
+      const passed = Math.max(lease?.processedToken ?? position, store.firstToken() - 1)
       const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
       const lag = Math.max(0, store.lastToken() - passed)
       return { segment, position, lag, clientId, error: errors[segment] ?? '' }

@@ -10,7 +10,7 @@ const FILE_BYTES_MAX = 3 * 1024 * 1024 * 1024
 export const FOOTER_BYTES_PER_CHANGE = 9
 
 /** Returns an upper bound on the size of a segment file after the transformation, in bytes. */
-export function rewrittenBytesMax(
+export function rewrittenSegmentBytesMax(
   { firstToken, nextToken, fileLength }: ReturnType<EventSegments['segmentOf']>,
   { extent }: Transformation
 ): number {
@@ -30,7 +30,7 @@ export async function checkSpaceToApply(
   let largestBytes = 0
   for (let token = Math.max(from, segments.firstToken); token < to; ) {
     const segment = segments.segmentOf(token)
-    if (rewrittenBytesMax(segment, transformation) > FILE_BYTES_MAX)
+    if (rewrittenSegmentBytesMax(segment, transformation) > FILE_BYTES_MAX)
       throw new ServerError(
         'AXONIQ-2001',
         `The transformation adds ${growthBytes} bytes, so an event file could grow beyond ${FILE_BYTES_MAX} bytes. Cancel it and split it into smaller transformations`

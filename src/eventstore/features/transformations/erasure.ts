@@ -1,13 +1,13 @@
 import { ReturnedSegments } from '../../core/preserved/returned-segments.js'
 import { quarantineForReplica } from '../../core/removal/quarantine.js'
-import { bucketRange, otherKeySpace } from '../../core/state/keys.js'
-import type { WorkerEnvironment } from './segment-rewrite.js'
+import { alternateKeySpace, bucketRange } from '../../core/state/keys.js'
+import type { TransformationWorkerDeps } from './segment-rewrite.js'
 
 /**
  * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until the
  * quarantine holds no old content.
  */
-export async function eraseOldContent(environment: WorkerEnvironment): Promise<void> {
+export async function eraseOldContent(environment: TransformationWorkerDeps): Promise<void> {
   const { context, waiter, checkpointer, isCopying, discardReceived } = environment
   const { keySpace, options, segments } = context
   const isErased = await options.sequencer.beginErasure?.(options.group)
@@ -33,7 +33,7 @@ export async function eraseOldContent(environment: WorkerEnvironment): Promise<v
   )
   // The state store retains deleted and overwritten values until it compacts their keys.
   for (const kind of options.schema.eventKeyKinds) {
-    for (const space of [keySpace, otherKeySpace(keySpace)]) {
+    for (const space of [keySpace, alternateKeySpace(keySpace)]) {
       waiter.throwIfStopped()
       await options.store.compact(bucketRange(kind, space))
     }

@@ -2,23 +2,26 @@ import { join } from 'node:path'
 import { type SegmentDirectory, StorageCorruptionError } from '../../../storage/index.js'
 import type { BackgroundServices, StateServices } from '../../core/feature.js'
 import type { BacklogItem } from './backlog.js'
-import { checkDiskSpace, rewrittenBytesMax } from './disk-space.js'
+import { checkDiskSpace, rewrittenSegmentBytesMax } from './disk-space.js'
 import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
-import type { WorkerWaiter } from './waiter.js'
+import type { TransformationPoller } from './waiter.js'
 
 /** The dependencies shared by the steps of the transformation worker. */
-export interface WorkerEnvironment extends BackgroundServices {
+export interface TransformationWorkerDeps extends BackgroundServices {
   readonly context: Pick<StateServices, 'options' | 'segments' | 'manifest' | 'keySpace'>
   readonly stored: TransformationStore
-  readonly waiter: WorkerWaiter
+  readonly waiter: TransformationPoller
 }
 
 /** Name of the temporary file that receives the rewritten segment. The file is in the context's directory. */
 const TEMPORARY_FILE = 'rewritten.unfinished'
 
 /** Rewrites each segment that does not yet contain the transformation's changes. The version in each file records the progress. */
-export async function rewriteSegments(environment: WorkerEnvironment, item: BacklogItem): Promise<void> {
+export async function rewriteSegments(
+  environment: TransformationWorkerDeps,
+  item: BacklogItem
+): Promise<void> {
   const { stored, context } = environment
   const { segments, options } = context
   const { transformation } = item
@@ -58,14 +61,14 @@ export function removeTemporaryFile({ fs, directory }: SegmentDirectory): Promis
 }
 
 async function rewriteSegment(
-  environment: WorkerEnvironment,
+  environment: TransformationWorkerDeps,
   transformation: Transformation,
   segment: number
 ): Promise<void> {
   const { context } = environment
   const { segments, options } = context
   const wasCorrupt = segments.integrity.isCorrupt(segment)
-  await checkDiskSpace(options, rewrittenBytesMax(segments.segmentOf(segment), transformation))
+  await checkDiskSpace(options, rewrittenSegmentBytesMax(segments.segmentOf(segment), transformation))
   await withTemporaryFile(context, async path => {
     const replace = await segments.versions.rewrite(segment, {
       version: transformation.number,
@@ -83,7 +86,7 @@ async function rewriteSegment(
  * rewrite. Normal repair is impossible once the other replicas have rewritten their copies.
  */
 async function fetchRewritten(
-  environment: WorkerEnvironment,
+  environment: TransformationWorkerDeps,
   { number }: Transformation,
   segment: number
 ): Promise<boolean> {
@@ -103,7 +106,7 @@ async function fetchRewritten(
  * checkpointer's lock, which prevents a backup or state transfer from starting during the replacement.
  */
 function replaceWhenUnused(
-  { waiter, checkpointer, isCopying }: WorkerEnvironment,
+  { waiter, checkpointer, isCopying }: TransformationWorkerDeps,
   replace: () => Promise<void>
 ): Promise<void> {
   return waiter.until("a backup or state transfer is copying this node's files", () =>
@@ -116,7 +119,7 @@ function replaceWhenUnused(
  * or deletes the segment in the meantime.
  */
 function adoptSegment(
-  { context, waiter, repairSources }: WorkerEnvironment,
+  { context, waiter, repairSources }: TransformationWorkerDeps,
   { number }: Transformation,
   segment: number
 ): Promise<void> {
@@ -128,7 +131,7 @@ function adoptSegment(
     )
     if (newer === undefined) return !segments.retention.isOffloaded(segment)
     await withTemporaryFile(context, async path => {
-      if (segments.retention.isOffloaded(segment)) await segments.versions.adopt(newer, path)
+      if (segments.retention.isOffloaded(segment)) await segments.versions.updateStub(newer, path)
     })
     return true
   })
@@ -136,7 +139,7 @@ function adoptSegment(
 
 /** Runs `work` with the path of the temporary file, while retention is paused. */
 async function withTemporaryFile(
-  { segments, options }: WorkerEnvironment['context'],
+  { segments, options }: TransformationWorkerDeps['context'],
   work: (path: string) => Promise<void>
 ): Promise<void> {
   const release = segments.retention.hold()
@@ -150,7 +153,7 @@ async function withTemporaryFile(
 }
 
 /** Returns a function that loads the replacements for a token range. It keeps that range and at most one more page in memory. */
-function replacementLoader({ stored, waiter }: WorkerEnvironment, transformation: Transformation) {
+function replacementLoader({ stored, waiter }: TransformationWorkerDeps, transformation: Transformation) {
   const end = transformation.extent.to
   const events = new Map<number, Buffer>()
   let loadedTo = 0

@@ -1,7 +1,7 @@
 import { encodeEventFrames, iterateEvents } from '../../../storage/index.js'
 import { encodeEntry, entryBody } from '../../core/entry.js'
 import type { ApiServices } from '../../core/feature.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import type { ChangeBounds, RequestPrecondition } from './transformation.js'
 
 /** The feature version that introduced transformations. */
@@ -45,7 +45,7 @@ export async function proposeStep(
   const text = Buffer.from(JSON.stringify(step), 'utf8')
   const body = encodeEventFrames(events, LENGTH_BYTES + text.length)
   text.copy(body, body.writeUInt32BE(text.length))
-  throwIfRefused(await store.propose(encodeEntry(store.header(TransformationEntry.step), body)))
+  throwIfServerError(await store.propose(encodeEntry(store.header(TransformationEntry.step), body)))
 }
 
 export function decodeStep(entry: Buffer): {

@@ -2,7 +2,7 @@ import { sleep, type Throttle, token } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import { type ApiServices, defineFeature, type StateServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfRefused } from '../../core/storage-error.js'
+import { throwIfServerError } from '../../core/storage-error.js'
 import { checkSpaceToApply } from './disk-space.js'
 import { type CheckedChange, prepareChange } from './event-change.js'
 import { removeTemporaryFile } from './segment-rewrite.js'
@@ -98,7 +98,7 @@ export class TransformationApi {
     await this.#throttle.wait()
     const startedMs = clock.monotonicMs()
     await this.store.caughtUp()
-    throwIfRefused(checkPrecondition(this.#state.saved.newest, expected))
+    throwIfServerError(checkPrecondition(this.#state.saved.newest, expected))
     const changes = await this.state.read(({ context }) =>
       prepareChanges(context, requests.slice(0, ENTRY_CHANGES_MAX))
     )
@@ -112,7 +112,7 @@ export class TransformationApi {
 
   async cancel(id: string): Promise<void> {
     await this.store.caughtUp()
-    throwIfRefused(checkPrecondition(this.#state.saved.newest, { id }))
+    throwIfServerError(checkPrecondition(this.#state.saved.newest, { id }))
     await proposeStep(this.store, { kind: 'cancel', id })
   }
 
@@ -120,7 +120,7 @@ export class TransformationApi {
   async apply(id: string, lastSequence: number, requester: string): Promise<void> {
     await this.store.caughtUp()
     const { newest } = this.#state.saved
-    throwIfRefused(checkPrecondition(newest, { id, lastSequence }))
+    throwIfServerError(checkPrecondition(newest, { id, lastSequence }))
     await checkSpaceToApply(this.#state.context, newest!)
     await proposeStep(this.store, { kind: 'apply', id, lastSequence, requester })
   }

@@ -5,7 +5,7 @@ import type { BackgroundServices, FeatureState, StateServices } from '../../core
 import { TransformationBacklog } from './backlog.js'
 import {
   type ChangeBounds,
-  checkIdle,
+  checkNoTransformationInProgress,
   checkPrecondition,
   mergeChangeBounds,
   NO_CHANGE_BOUNDS,
@@ -51,7 +51,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   ) {
     this.stored = new TransformationStore(context)
     this.backlog = new TransformationBacklog(this.stored)
-    context.segments.versions.correctWith(this.backlog)
+    context.segments.versions.setOverlay(this.backlog)
   }
 
   /** Loads the work that remains for this replica. */
@@ -135,7 +135,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       if (newest?.id === step.id && newest.state === 'APPLYING') this.#finish(newest, storedAtMs)
     } else {
       const isNew = step.kind === 'start' || step.kind === 'compact'
-      const error = isNew ? checkIdle(newest) : checkPrecondition(newest, step)
+      const error = isNew ? checkNoTransformationInProgress(newest) : checkPrecondition(newest, step)
       if (error !== undefined) return error
       this.#applyStep(step, events)
     }

@@ -2,13 +2,13 @@ import { BackgroundTask, reasonOf } from '../../../kernel/index.js'
 import type { BackgroundServices } from '../../core/feature.js'
 import type { BacklogItem, TransformationBacklog } from './backlog.js'
 import { eraseOldContent } from './erasure.js'
-import { rewriteSegments, type WorkerEnvironment } from './segment-rewrite.js'
+import { rewriteSegments, type TransformationWorkerDeps } from './segment-rewrite.js'
 import type { Transformation } from './transformation.js'
 import { proposeStep } from './transformation-entries.js'
-import { WorkerWaiter } from './waiter.js'
+import { TransformationPoller } from './waiter.js'
 
 /** The subset of the transformation state that the worker reads and updates. */
-interface WorkerState extends Pick<WorkerEnvironment, 'context' | 'stored'> {
+interface WorkerState extends Pick<TransformationWorkerDeps, 'context' | 'stored'> {
   readonly backlog: TransformationBacklog
   readonly saved: { readonly compactions: number }
   readonly isCompacting: boolean
@@ -23,14 +23,14 @@ const FAILURES_TO_REPORT = 2
  * crash or failure.
  */
 export class TransformationWorker {
-  readonly #environment: WorkerEnvironment & { readonly state: WorkerState }
+  readonly #environment: TransformationWorkerDeps & { readonly state: WorkerState }
   readonly #task: BackgroundTask
   /** Counts consecutive failures. The count restarts whenever the rewrite makes progress. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
   constructor(state: WorkerState, services: BackgroundServices) {
     const { clock, log, name: context } = state.context.options
-    const waiter = new WorkerWaiter(services.store)
+    const waiter = new TransformationPoller(services.store)
     this.#environment = { ...services, state, context: state.context, stored: state.stored, waiter }
     this.#task = new BackgroundTask({
       clock,
@@ -40,18 +40,18 @@ export class TransformationWorker {
         }),
       onError: error => {
         if (waiter.isStopped) return
-        waiter.obstacle = reasonOf(error)
+        waiter.blockedReason = reasonOf(error)
         waiter.isOverdue = false
         const { eventsLeft } = state.backlog
         const before = this.#failures?.eventsLeft === eventsLeft ? this.#failures.count : 0
-        this.#failures = { count: before + 1, reason: waiter.obstacle, eventsLeft }
-        log.warn({ context, reason: waiter.obstacle }, 'a transformation step failed; retrying')
+        this.#failures = { count: before + 1, reason: waiter.blockedReason, eventsLeft }
+        log.warn({ context, reason: waiter.blockedReason }, 'a transformation step failed; retrying')
       }
     })
   }
 
   get obstacle(): string | undefined {
-    return this.#environment.waiter.obstacle
+    return this.#environment.waiter.blockedReason
   }
 
   /**
@@ -60,7 +60,7 @@ export class TransformationWorker {
    */
   get stallReason(): string | undefined {
     const { state, waiter, isCopying } = this.#environment
-    if (waiter.isOverdue && !isCopying()) return waiter.obstacle
+    if (waiter.isOverdue && !isCopying()) return waiter.blockedReason
     const { count = 0, reason, eventsLeft } = this.#failures ?? {}
     return count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft ? reason : undefined
   }
@@ -78,7 +78,7 @@ export class TransformationWorker {
   #nextStep(): Promise<void> | undefined {
     const { state, waiter } = this.#environment
     if (waiter.isStopped) return undefined
-    waiter.obstacle = undefined
+    waiter.blockedReason = undefined
     const [oldest] = state.backlog.items
     if (oldest === undefined) return state.isCompacting ? this.#erase() : undefined
     const { transformation, rewrittenTo } = oldest

@@ -65,7 +65,7 @@ export function transformationError(message: string): ServerError {
 }
 
 /** Returns an error if the newest transformation is still active or being applied. */
-export function checkIdle(newest: Transformation | undefined): ServerError | undefined {
+export function checkNoTransformationInProgress(newest: Transformation | undefined): ServerError | undefined {
   if (newest?.state !== 'ACTIVE' && newest?.state !== 'APPLYING') return undefined
   const advice = newest.state === 'ACTIVE' ? 'apply or cancel it first' : 'wait until it is APPLIED'
   return transformationError(

@@ -10,9 +10,9 @@ const OVERDUE_MS = 60_000
  * Polls and throttles on behalf of the transformation worker. The work must complete eventually, so a long wait is reported instead of
  * timing out.
  */
-export class WorkerWaiter {
+export class TransformationPoller {
   /** Why the worker is blocked, as a message for operators. */
-  obstacle: string | undefined
+  blockedReason: string | undefined
   /** Whether the current wait has lasted a minute or more. */
   isOverdue = false
   readonly #stopped = new AbortController()
@@ -46,14 +46,14 @@ export class WorkerWaiter {
     for (let waitedMs = 0; !(await attempt()); waitedMs += POLL_INTERVAL_MS) {
       this.isOverdue = waitedMs >= OVERDUE_MS
       if (waitedMs === REPORT_AFTER_MS) {
-        this.obstacle = reason
+        this.blockedReason = reason
         this.store.options.log.warn({ context: this.store.name, reason }, 'a transformation is blocked')
       }
       this.throwIfStopped()
       await sleep(this.store.options.clock, POLL_INTERVAL_MS, this.#stopped.signal)
       this.throwIfStopped()
     }
-    this.obstacle = undefined
+    this.blockedReason = undefined
     this.isOverdue = false
   }
 }

@@ -1,6 +1,6 @@
 import { isLoopback } from '../../address.js'
 import type { Settings } from '../../settings.js'
-import { httpClientAuth, tlsEnabledBy } from './tls-settings.js'
+import { findTlsEnablingProperty, httpClientAuth } from './tls-settings.js'
 
 /** A way to bypass a protection that the configuration enables. The strings have no trailing period. */
 export interface Exposure {
@@ -15,7 +15,7 @@ export interface Exposure {
  */
 export function findExposures(settings: Settings): Exposure[] {
   const isMutual =
-    tlsEnabledBy(settings, 'grpc') !== undefined &&
+    findTlsEnablingProperty(settings, 'grpc') !== undefined &&
     settings.string('axoniq.axonserver.ssl.client-auth') === 'require'
   return isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : []
 }
@@ -23,7 +23,7 @@ export function findExposures(settings: Settings): Exposure[] {
 function openHttpPort(settings: Settings): Exposure[] {
   if (!hasPlugin(settings, 'rest') || isLoopback(settings.string('server.address') ?? '')) return []
   const { mode, property } = httpClientAuth(settings)
-  const hasHttps = tlsEnabledBy(settings, 'http') !== undefined
+  const hasHttps = findTlsEnablingProperty(settings, 'http') !== undefined
   if (hasHttps && mode === 'require') return []
   const hasAccessControl = settings.boolean('axoniq.axonserver.accesscontrol.enabled')
   const isWaived = property === 'server.ssl.client-auth' && mode !== 'require'

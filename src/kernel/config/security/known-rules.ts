@@ -2,19 +2,19 @@ import { isWildcard } from '../../address.js'
 import {
   type ActiveProtections,
   ENABLE_ACCESS_CONTROL,
+  evaluateUnsupportedEncryption,
+  evaluateUnsupportedLogin,
   isDisabledValue,
   type RuleOutcome,
   refuse,
   type SecurityRule,
   type SecuritySetting,
-  unsupportedEncryption,
-  unsupportedLogin,
   warn
 } from './rule.js'
-import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-settings.js'
+import { ENABLE_GRPC_TLS_REMEDY, ENABLE_HTTPS_REMEDY, excludesTls12 } from './tls-settings.js'
 
 /** Rules for known properties that never have an effect, or that take effect only if another property is set. */
-export const KNOWN_RULES: readonly SecurityRule[] = [
+export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
   { keys: /^(axoniqaxonserversslenabled|serversslenabled)$/, evaluate: () => undefined },
   {
     keys: /^axoniqaxonserverssl/,
@@ -28,7 +28,7 @@ export const KNOWN_RULES: readonly SecurityRule[] = [
         setting,
         protection.settings.isSet('axoniq.axonserver.ssl.enabled'),
         'the gRPC ports',
-        ENABLE_GRPC_TLS
+        ENABLE_GRPC_TLS_REMEDY
       )
     }
   },
@@ -37,14 +37,15 @@ export const KNOWN_RULES: readonly SecurityRule[] = [
     evaluate: (setting, { hasHttps, settings }) =>
       hasHttps
         ? undefined
-        : withoutTls(setting, settings.isSet('server.ssl.enabled'), 'the HTTP port', ENABLE_HTTPS)
+        : withoutTls(setting, settings.isSet('server.ssl.enabled'), 'the HTTP port', ENABLE_HTTPS_REMEDY)
   },
   { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, evaluate: evaluateToken },
   {
     keys: /^axoniqaxonserverenterprise(ldap|oauth2)enabled$/,
-    evaluate: ({ value }, protection) => (isDisabledValue(value) ? undefined : unsupportedLogin(protection))
+    evaluate: ({ value }, protection) =>
+      isDisabledValue(value) ? undefined : evaluateUnsupportedLogin(protection)
   },
-  { keys: /^axoniqaxonserverexperimental\w*encrypt/, evaluate: unsupportedEncryption },
+  { keys: /^axoniqaxonserverexperimental\w*encrypt/, evaluate: evaluateUnsupportedEncryption },
   {
     keys: /^springprofiles/,
     evaluate: ({ value }) =>

@@ -4,9 +4,9 @@ import { normalizeEnvironmentName } from '../key.js'
 import type { PropertyName } from '../property-table.js'
 import type { ResolvedValues } from '../resolved-values.js'
 import type { ConfigurationSource, MatchedEntry, RawEntry } from '../sources/source.js'
-import { nearestName } from '../suggestion.js'
+import { suggestName } from '../suggestion.js'
 import { findExposures } from './exposures.js'
-import { KNOWN_RULES } from './known-rules.js'
+import { KNOWN_PROPERTY_RULES } from './known-rules.js'
 import {
   type ActiveProtections,
   isDisabledValue,
@@ -16,8 +16,8 @@ import {
   type SecuritySetting,
   warn
 } from './rule.js'
-import { tlsEnabledBy } from './tls-settings.js'
-import { UNKNOWN_RULES } from './unknown-rules.js'
+import { findTlsEnablingProperty } from './tls-settings.js'
+import { UNKNOWN_KEY_RULES } from './unknown-rules.js'
 
 export interface SecurityReview {
   /** Errors that prevent startup. */
@@ -55,8 +55,8 @@ export function reviewSecurity(
 ): SecurityReview {
   const protection: ActiveProtections = {
     settings,
-    hasGrpcTls: tlsEnabledBy(settings, 'grpc') !== undefined,
-    hasHttps: tlsEnabledBy(settings, 'http') !== undefined,
+    hasGrpcTls: findTlsEnablingProperty(settings, 'grpc') !== undefined,
+    hasHttps: findTlsEnablingProperty(settings, 'http') !== undefined,
     hasAccessControl: settings.boolean('axoniq.axonserver.accesscontrol.enabled')
   }
   const refusals: string[] = []
@@ -68,7 +68,7 @@ export function reviewSecurity(
   }
   for (const { match, text, where } of resolved.set.values()) {
     const setting = { id: idOf(match.name), key: match.name, value: text }
-    report(match.name, where, applyRules(KNOWN_RULES, setting, protection))
+    report(match.name, where, applyRules(KNOWN_PROPERTY_RULES, setting, protection))
   }
   for (const { match, where } of blankedSwitches(sources, resolved))
     report(
@@ -81,7 +81,7 @@ export function reviewSecurity(
   for (const [id, entries] of unknownEntries(sources)) {
     const { key, where } = entries[0]!
     const setting = { id, key, value: entries.map(resolved.textOf).join(',') }
-    const outcome = evaluateTypo(setting, resolved) ?? applyRules(UNKNOWN_RULES, setting, protection)
+    const outcome = evaluateTypo(setting, resolved) ?? applyRules(UNKNOWN_KEY_RULES, setting, protection)
     // `findUnknownKeys` already warns about keys in Myelin's own namespaces.
     if (outcome?.action === 'refuse' || !/^(axoniq|myelin)/.test(id)) report(key, where, outcome)
   }
@@ -115,7 +115,7 @@ function switchMeantBy({ id, key }: SecuritySetting): string | undefined {
   if (/accesscontrolenabled?$/.test(id)) return SWITCHES[0]
   // A client that shares this file may set `axon.axonserver.ssl-enabled`, but `axon.axonserver.ssl.*` must be meant for the server.
   const name = key.replace(/^axon\.axonserver\.(?=ssl\.)/i, 'axoniq.axonserver.')
-  return nearestName(name, SWITCHES, id.length < SHORT_KEY_LENGTH ? 0 : 2)
+  return suggestName(name, SWITCHES, id.length < SHORT_KEY_LENGTH ? 0 : 2)
 }
 
 /** Yields protections that are enabled in one source but overridden with an empty value, typically by an unfilled template variable. */

@@ -50,7 +50,7 @@ export function isDisabledValue(value: string): boolean {
 export const ENABLE_ACCESS_CONTROL = 'Set axoniq.axonserver.accesscontrol.enabled=true'
 
 /** Evaluates a setting for an unsupported login method. Ignoring the setting is safe only if access control is enabled. */
-export function unsupportedLogin({ hasAccessControl }: ActiveProtections): RuleOutcome {
+export function evaluateUnsupportedLogin({ hasAccessControl }: ActiveProtections): RuleOutcome {
   return hasAccessControl
     ? warn(
         'configures a login method that Myelin does not support. Only registered users and applications can log in'
@@ -61,7 +61,7 @@ export function unsupportedLogin({ hasAccessControl }: ActiveProtections): RuleO
 }
 
 /** Evaluates a setting for encryption at rest, which is unsupported. */
-export function unsupportedEncryption({ value }: SecuritySetting): RuleOutcome | undefined {
+export function evaluateUnsupportedEncryption({ value }: SecuritySetting): RuleOutcome | undefined {
   if (isDisabledValue(value)) return undefined
   return refuse(
     'requests encryption at rest, which Myelin does not support. Use encrypted volumes, and remove this property'

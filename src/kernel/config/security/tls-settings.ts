@@ -5,7 +5,7 @@ import type { PropertyName } from '../property-table.js'
 export type TlsPort = 'grpc' | 'internal' | 'http' | 'actuator'
 
 /** Returns the name of the property that enables TLS on a port, or undefined if TLS is disabled there. */
-export function tlsEnabledBy(settings: Settings, port: TlsPort): string | undefined {
+export function findTlsEnablingProperty(settings: Settings, port: TlsPort): string | undefined {
   const isOn = (name: PropertyName) => settings.isSet(name) && settings.boolean(name)
   if (port === 'grpc' || port === 'internal')
     return (['axoniq.axonserver.ssl.enabled'] as const).find(name => settings.boolean(name))
@@ -32,6 +32,7 @@ export function excludesTls12(value: string): boolean {
   return value !== '' && !value.split(',').some(name => /^(TLS|all|TLSv1\.2)$/i.test(name.trim()))
 }
 
-export const ENABLE_GRPC_TLS = 'Set axoniq.axonserver.ssl.enabled=true, along with a certificate and its key'
-export const ENABLE_HTTPS =
+export const ENABLE_GRPC_TLS_REMEDY =
+  'Set axoniq.axonserver.ssl.enabled=true, along with a certificate and its key'
+export const ENABLE_HTTPS_REMEDY =
   'Set security.require-ssl=true, with server.ssl.certificate and server.ssl.certificate-private-key'

@@ -1,18 +1,18 @@
 import { isWildcard } from '../../address.js'
-import { nearestName } from '../suggestion.js'
+import { suggestName } from '../suggestion.js'
 import { isEndpointAvailable } from './actuator-access.js'
 import {
   type ActiveProtections,
+  evaluateUnsupportedEncryption,
+  evaluateUnsupportedLogin,
   isDisabledValue,
   type RuleOutcome,
   refuse,
   type SecurityRule,
   type SecuritySetting,
-  unsupportedEncryption,
-  unsupportedLogin,
   warn
 } from './rule.js'
-import { ENABLE_HTTPS, excludesTls12, httpClientAuth } from './tls-settings.js'
+import { ENABLE_HTTPS_REMEDY, excludesTls12, httpClientAuth } from './tls-settings.js'
 
 /** The prefixes of Myelin's own properties and of Spring's gRPC servers. */
 const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'
@@ -37,7 +37,7 @@ const OBSOLETE_ALGORITHM = /^(SSLv\w+|D?TLSv1(\.[01])?|RC4|3?DES\w*|MD[25]\w*|an
 const UNUSED = warn('is not supported and has no effect. Remove it')
 
 /** Rules for unknown keys. Each security-related namespace ends with a catch-all rule, so that unanticipated keys are also rejected. */
-export const UNKNOWN_RULES: readonly SecurityRule[] = [
+export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
   // Additional configuration sources
   {
     keys: /^springconfig(onnotfound|uselegacyprocessing)$|^springprofilesvalidate$/,
@@ -68,7 +68,9 @@ export const UNKNOWN_RULES: readonly SecurityRule[] = [
     evaluate: (_, { hasHttps, settings }) =>
       !hasHttps && settings.isSet('server.ssl.enabled')
         ? UNUSED
-        : refuse(`refers to an SSL bundle, which is not supported. ${ENABLE_HTTPS}, and remove this property`)
+        : refuse(
+            `refers to an SSL bundle, which is not supported. ${ENABLE_HTTPS_REMEDY}, and remove this property`
+          )
   },
   { keys: /^springsslbundle/, evaluate: () => UNUSED },
   {
@@ -145,7 +147,8 @@ export const UNKNOWN_RULES: readonly SecurityRule[] = [
   },
   {
     keys: /^springsecurity|^security(basic|user|oauth2)/,
-    evaluate: ({ value }, protection) => (isDisabledValue(value) ? undefined : unsupportedLogin(protection))
+    evaluate: ({ value }, protection) =>
+      isDisabledValue(value) ? undefined : evaluateUnsupportedLogin(protection)
   },
   {
     keys: /^serverservletsessioncookiemaxage$/,
@@ -169,7 +172,7 @@ export const UNKNOWN_RULES: readonly SecurityRule[] = [
   // Unknown keys in Myelin's own namespaces
   {
     keys: new RegExp(`^${OWN}\\w*encrypt`),
-    evaluate: unsupportedEncryption
+    evaluate: evaluateUnsupportedEncryption
   },
   {
     keys: new RegExp(
@@ -199,7 +202,7 @@ function evaluateUnknownProtection(
   { hasGrpcTls, hasHttps }: ActiveProtections
 ): RuleOutcome | undefined {
   const isSwitchedOn = /^(true|yes|on|need|required?)$/i.test(value)
-  const isCredential = CREDENTIAL.test(id) || nearestName(id, CREDENTIAL_FILES, 2) !== undefined
+  const isCredential = CREDENTIAL.test(id) || suggestName(id, CREDENTIAL_FILES, 2) !== undefined
   if (isCredential && !isSwitchedOn && !(TRUST.test(id) && (hasGrpcTls || hasHttps))) return UNUSED
   const asksForNothing = PERMISSION.test(id)
     ? /^(|true|yes|on|1|\*)$/i.test(value)
@@ -220,7 +223,9 @@ function evaluateActuatorTls(
   if (/ssl(enabled|keystore|certificate)$/.test(id))
     return protection.hasHttps
       ? warn('has no effect: the actuator uses the certificate of the HTTP port. Remove it')
-      : refuse(`enables TLS on the actuator port, which uses TLS only if the HTTP port does. ${ENABLE_HTTPS}`)
+      : refuse(
+          `enables TLS on the actuator port, which uses TLS only if the HTTP port does. ${ENABLE_HTTPS_REMEDY}`
+        )
   const outcome = evaluateUnknownProtection(setting, protection)
   if (outcome?.action !== 'refuse') return outcome
   return refuse(

@@ -44,7 +44,7 @@ function isServiceLink(name: string, value: string): boolean {
 }
 
 /** Parses the value of SPRING_APPLICATION_JSON or `spring.application.json` into flat entries. */
-export function parseJson(json: string, where: string): RawEntry[] {
+export function parseApplicationJson(json: string, where: string): RawEntry[] {
   let tree: unknown
   try {
     tree = JSON.parse(json)

@@ -1,9 +1,9 @@
 import type { PropertyIndex } from '../property-index.js'
 import { mergeSources, resolveList } from '../resolved-values.js'
 import { parseArguments, parseJavaOptions } from './arguments.js'
-import { parseJson, readEnvironment } from './environment.js'
+import { parseApplicationJson, readEnvironment } from './environment.js'
 import { createFileReader } from './files.js'
-import { type FileSearch, readDocuments } from './imports.js'
+import { type DocumentSearchOptions, readDocuments } from './imports.js'
 import { findLocations } from './locations.js'
 import { activeProfiles } from './profiles.js'
 import { type ConfigurationSource, matchFileEntries, type RawEntry } from './source.js'
@@ -18,7 +18,10 @@ export interface ConfigurationInputs {
 }
 
 /** Reads all configuration sources, in order of increasing precedence. */
-export function gatherSources(inputs: ConfigurationInputs, index: PropertyIndex): ConfigurationSource[] {
+export function readConfigurationSources(
+  inputs: ConfigurationInputs,
+  index: PropertyIndex
+): ConfigurationSource[] {
   const { cwd, env, file } = inputs
   const nonFile = readNonFileSources(inputs, index)
   const setting = (sources: readonly ConfigurationSource[], name: string) =>
@@ -57,7 +60,7 @@ function* misplacedLocations(files: readonly ConfigurationSource[]): Generator<s
 
 function* unusedNames(
   sources: readonly ConfigurationSource[],
-  { locations, baseName, index, env, cwd }: FileSearch
+  { locations, baseName, index, env, cwd }: DocumentSearchOptions
 ): Generator<string> {
   const directories = locations.filter(({ kind }) => kind === 'directory')
   const hasFiles = (name: string) => createFileReader(directories, name, cwd, index).base().length > 0
@@ -92,7 +95,10 @@ function readNonFileSources({ argv, env }: ConfigurationInputs, index: PropertyI
 
 function jsonEntries(entries: readonly RawEntry[], env: NodeJS.ProcessEnv): RawEntry[] {
   const property = entries.findLast(({ key }) => key === 'spring.application.json')
-  if (property !== undefined) return parseJson([property.value ?? ''].flat().join(','), property.where)
+  if (property !== undefined)
+    return parseApplicationJson([property.value ?? ''].flat().join(','), property.where)
   const variable = env.SPRING_APPLICATION_JSON
-  return variable === undefined ? [] : parseJson(variable, 'environment variable SPRING_APPLICATION_JSON')
+  return variable === undefined
+    ? []
+    : parseApplicationJson(variable, 'environment variable SPRING_APPLICATION_JSON')
 }

@@ -6,7 +6,7 @@ import { type ConfigurationLocation, resolveLocations } from './locations.js'
 import { matchesProfiles } from './profiles.js'
 import type { ConfigurationSource } from './source.js'
 
-export interface FileSearch {
+export interface DocumentSearchOptions {
   readonly locations: readonly ConfigurationLocation[]
   /** The name of the files to read from a directory, without extension. */
   readonly baseName: string
@@ -23,7 +23,10 @@ const IMPORT = 'spring.config.import'
  * Reads the active documents in order of increasing precedence, each followed by its imports. Each location is imported only once, so
  * import cycles are harmless. If `profiles` is undefined (not yet known), documents that have a profile condition are skipped.
  */
-export function readDocuments(search: FileSearch, profiles: readonly string[] | undefined): FileSource[] {
+export function readDocuments(
+  search: DocumentSearchOptions,
+  profiles: readonly string[] | undefined
+): FileSource[] {
   const { baseName, nonFileSources, index, env, cwd } = search
   const documents: FileSource[] = []
   const seen = new Set<string>()

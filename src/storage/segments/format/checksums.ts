@@ -7,7 +7,7 @@ const CHAIN_SEED = 0x6c796500
  * A running checksum over 8-byte fields. For a record, the fields are its frame headers (length and checksum), which protects the events
  * and their order without rereading them. For a segment, the fields are the checksums in its record headers.
  */
-export class ChecksumChain {
+export class RunningChecksum {
   #crc = CHAIN_SEED
 
   reset(): void {
@@ -31,7 +31,7 @@ export class ChecksumChain {
 
 /** Computes the checksum over the frame headers, as stored in the record header. */
 export function computeFramesCrc(frames: Buffer): number {
-  const heads = new ChecksumChain()
+  const heads = new RunningChecksum()
   for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; at += FRAME_HEADER_BYTES + readU32(frames, at))
     heads.add(frames, at)
   return heads.value

@@ -14,8 +14,8 @@ const RECORD_KIND = 0xe5
 export const RECORD_MAGIC = Buffer.of(RECORD_KIND, RECORD_FORMAT)
 const HEADER_CRC_SEED = 0x52656331
 /** Offset of the two checksums in a record header. The segment's footer holds a checksum over these fields of all records. */
-export const RECORD_CHECKSUMS_AT = 40
-const CRC_AT = 44
+export const RECORD_CHECKSUMS_OFFSET = 40
+const CRC_OFFSET = 44
 const TWO_32 = 0x100000000
 
 export interface RecordHeader {
@@ -49,7 +49,7 @@ export class RecordHeaderEncoder {
     setU64(view, at + 24, record.logIndex)
     setU64(view, at + 32, record.logTerm)
     view.setUint32(at + 40, framesCrc)
-    view.setUint32(at + CRC_AT, headerCrc(this.#slab, at))
+    view.setUint32(at + CRC_OFFSET, headerCrc(this.#slab, at))
     return this.#slab.subarray(at, at + RECORD_HEADER_BYTES)
   }
 
@@ -63,7 +63,7 @@ export class RecordHeaderEncoder {
 /** Decodes the header at `offset`, or returns undefined if it is invalid. At least `RECORD_HEADER_BYTES` bytes must be available. */
 export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader | undefined {
   if (bytes[offset] !== RECORD_KIND || bytes[offset + 1] !== RECORD_FORMAT) return undefined
-  if (headerCrc(bytes, offset) !== readU32(bytes, offset + CRC_AT)) return undefined
+  if (headerCrc(bytes, offset) !== readU32(bytes, offset + CRC_OFFSET)) return undefined
   return {
     length: readU32(bytes, offset + 8),
     count: readU32(bytes, offset + 12),
@@ -83,8 +83,8 @@ export function unsupportedFormat(bytes: Buffer, offset: number): number | undef
 
 function headerCrc(bytes: Uint8Array, offset: number): number {
   let crc = HEADER_CRC_SEED
-  for (let at = offset; at < offset + RECORD_CHECKSUMS_AT; at += 8) crc = crc32OfEight(crc, bytes, at)
-  return crc32OfFour(crc, bytes, offset + RECORD_CHECKSUMS_AT) >>> 0
+  for (let at = offset; at < offset + RECORD_CHECKSUMS_OFFSET; at += 8) crc = crc32OfEight(crc, bytes, at)
+  return crc32OfFour(crc, bytes, offset + RECORD_CHECKSUMS_OFFSET) >>> 0
 }
 
 function setU64(view: DataView, offset: number, value: number): void {

@@ -62,7 +62,7 @@ export function isSameExtent(a: SegmentExtent, b: SegmentExtent | undefined): bo
 }
 
 /** Returns the number of leading extents that are contiguous from the start of the segment. */
-export function countContiguous(extents: readonly SegmentExtent[], segment: number): number {
+export function countContiguousExtents(extents: readonly SegmentExtent[], segment: number): number {
   let count = 0
   let token = segment
   for (const extent of extents) {

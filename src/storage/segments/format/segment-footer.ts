@@ -14,7 +14,7 @@ export const TRAILER_BYTES = 44
 const MAGIC = 0x4d796531
 const REWRITTEN_MARKER = 0x52
 const FOOTER_CRC_SEED = 0x466f6f74
-const CRC_AT = 40
+const CRC_OFFSET = 40
 
 export interface SegmentTrailer {
   readonly version: number
@@ -38,7 +38,7 @@ export function encodeFooter(segment: Segment): Buffer {
   trailer.writeBigUInt64BE(BigInt(segment.nextToken), 24)
   trailer.writeUInt32BE(segment.chain.value, 32)
   trailer.writeUInt32BE(crc32(index, FOOTER_CRC_SEED), 36)
-  trailer.writeUInt32BE(crc32(trailer.subarray(0, CRC_AT), FOOTER_CRC_SEED), CRC_AT)
+  trailer.writeUInt32BE(crc32(trailer.subarray(0, CRC_OFFSET), FOOTER_CRC_SEED), CRC_OFFSET)
   return Buffer.concat([index, trailer])
 }
 
@@ -48,8 +48,8 @@ export function decodeTrailer(bytes: Buffer, fileLength: number): SegmentTrailer
   if (at < 0) return undefined
   const version = bytes[at] === REWRITTEN_MARKER ? bytes.readUIntBE(at + 1, 3) : 0
   if (version === 0 && readU32(bytes, at) !== MAGIC) return undefined
-  const expectedCrc = readU32(bytes, at + CRC_AT)
-  if (crc32(bytes.subarray(at, at + CRC_AT), FOOTER_CRC_SEED) !== expectedCrc) return undefined
+  const expectedCrc = readU32(bytes, at + CRC_OFFSET)
+  if (crc32(bytes.subarray(at, at + CRC_OFFSET), FOOTER_CRC_SEED) !== expectedCrc) return undefined
   const trailer: SegmentTrailer = {
     version,
     blocks: readU32(bytes, at + 4),

@@ -12,11 +12,11 @@ import { TRAILER_BYTES } from './segment-footer.js'
  */
 export const STUB_BYTES = TRAILER_BYTES
 const MAGIC = 'dropped\n'
-const CRC_AT = 40
+const CRC_OFFSET = 40
 
 /** Writes and fsyncs the stub for a segment, replacing any existing file. */
 export async function writeStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
-  await writeSynced(fs, path, [encodeStub(summary)])
+  await writeFileAndSync(fs, path, [encodeStub(summary)])
 }
 
 /**
@@ -53,7 +53,7 @@ function encodeStub(summary: SegmentSummary): Buffer {
   stub.writeUInt32BE(summary.fileLength, 28)
   stub.writeUInt32BE(summary.recordsCrc, 32)
   stub.writeUInt32BE(summary.version ?? 0, 36)
-  stub.writeUInt32BE(crc32(stub.subarray(0, CRC_AT)), CRC_AT)
+  stub.writeUInt32BE(crc32(stub.subarray(0, CRC_OFFSET)), CRC_OFFSET)
   return stub
 }
 
@@ -75,7 +75,7 @@ export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
   if (
     bytes.length !== STUB_BYTES ||
     bytes.indexOf(MAGIC) !== 0 ||
-    bytes.readUInt32BE(CRC_AT) !== crc32(bytes.subarray(0, CRC_AT))
+    bytes.readUInt32BE(CRC_OFFSET) !== crc32(bytes.subarray(0, CRC_OFFSET))
   )
     return undefined
   const version = bytes.readUInt32BE(36)
@@ -90,7 +90,7 @@ export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
 }
 
 /** Creates or replaces a file. Fsyncs after each chunk, because one fsync of a whole segment would delay the journal's fsyncs. */
-export async function writeSynced(
+export async function writeFileAndSync(
   fs: FileSystem,
   path: string,
   chunks: AsyncIterable<Buffer> | readonly Buffer[]

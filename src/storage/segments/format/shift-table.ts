@@ -25,16 +25,19 @@ export interface SectionRange {
 }
 
 /** The section that holds the number of shifts. */
-export const COUNT_RANGE: SectionRange = { offset: 0, bytes: 4 + CRC_BYTES }
+export const SHIFT_COUNT_RANGE: SectionRange = { offset: 0, bytes: 4 + CRC_BYTES }
 
 /** Returns the range of the directory in a table with this many shifts. */
-export function directoryRange(shifts: number): SectionRange {
-  return { offset: COUNT_RANGE.bytes, bytes: Math.ceil(shifts / SHIFTS_PER_PAGE) * SHIFT_BYTES + CRC_BYTES }
+export function shiftDirectoryRange(shifts: number): SectionRange {
+  return {
+    offset: SHIFT_COUNT_RANGE.bytes,
+    bytes: Math.ceil(shifts / SHIFTS_PER_PAGE) * SHIFT_BYTES + CRC_BYTES
+  }
 }
 
 /** Returns the range of a page in a table with this many shifts. */
-export function pageRange(shifts: number, page: number): SectionRange {
-  const { offset, bytes } = directoryRange(shifts)
+export function shiftPageRange(shifts: number, page: number): SectionRange {
+  const { offset, bytes } = shiftDirectoryRange(shifts)
   const count = Math.min(SHIFTS_PER_PAGE, shifts - page * SHIFTS_PER_PAGE)
   return { offset: offset + bytes + page * PAGE_BYTES, bytes: count * SHIFT_BYTES + CRC_BYTES }
 }
@@ -60,10 +63,10 @@ export function verifyOrCorrectSection(bytes: Buffer): Buffer | undefined {
 /** Returns all shifts of the table at the start of these bytes, or undefined if the table is corrupt. */
 export function decodeShifts(table: Buffer, verify = verifySection): Buffer | undefined {
   const read = ({ offset, bytes }: SectionRange) => verify(table.subarray(offset, offset + bytes))
-  const shifts = read(COUNT_RANGE)?.readUInt32BE()
-  if (shifts === undefined || read(directoryRange(shifts)) === undefined) return undefined
+  const shifts = read(SHIFT_COUNT_RANGE)?.readUInt32BE()
+  if (shifts === undefined || read(shiftDirectoryRange(shifts)) === undefined) return undefined
   const length = Math.ceil(shifts / SHIFTS_PER_PAGE)
-  const pages = Array.from({ length }, (_, page) => read(pageRange(shifts, page)))
+  const pages = Array.from({ length }, (_, page) => read(shiftPageRange(shifts, page)))
   return pages.every(page => page !== undefined) ? Buffer.concat(pages) : undefined
 }
 
@@ -115,7 +118,9 @@ export class ShiftTableWriter {
 
   encode(): Buffer {
     const directory = Buffer.concat(this.#pages.map(page => page.subarray(0, SHIFT_BYTES)))
-    const pages = this.#pages.map((page, i) => page.subarray(0, pageRange(this.#shifts, i).bytes - CRC_BYTES))
+    const pages = this.#pages.map((page, i) =>
+      page.subarray(0, shiftPageRange(this.#shifts, i).bytes - CRC_BYTES)
+    )
     const contents = [u32(this.#shifts), directory, ...pages]
     return Buffer.concat(contents.flatMap(content => [content, u32(crc32(content, CRC_SEED))]))
   }

@@ -3,14 +3,14 @@ import { Mutex } from '../../../kernel/index.js'
 import { type Justification, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
 import { StorageFullError } from '../../storage-errors.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from '../format/record-header.js'
-import { shrinkToStub, writeStub, writeSynced } from '../format/segment-stub.js'
+import { shrinkToStub, writeFileAndSync, writeStub } from '../format/segment-stub.js'
 import type { BlockReader } from '../read/block-reader.js'
 import type { RecordVisitor } from '../read/record-scan.js'
 import type { SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { REPLACEMENT_FILE, type Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import type { SegmentList } from '../segment-list.js'
-import { isSameSegment, type SegmentToVerify, summaryOf, verifySegment } from '../segment-summary.js'
+import { isSameSegment, type SegmentToVerify, summarizeSegment, verifySegment } from '../segment-summary.js'
 import type { SegmentSummary } from '../types.js'
 
 const CHUNK_BYTES = 512 * 1024
@@ -33,7 +33,7 @@ export class SegmentRetention {
   get offloaded(): SegmentSummary[] {
     return this.list.all
       .filter(({ isOffloaded, nextToken }) => isOffloaded && nextToken > this.list.firstToken)
-      .map(segment => summaryOf(segment)!)
+      .map(segment => summarizeSegment(segment)!)
   }
 
   get hasOffloaded(): boolean {
@@ -44,7 +44,7 @@ export class SegmentRetention {
   storedBefore(token: number): SegmentSummary[] {
     return this.list.all
       .filter(({ sealed, isOffloaded, nextToken }) => sealed && !isOffloaded && nextToken <= token)
-      .flatMap(segment => summaryOf(segment) ?? [])
+      .flatMap(segment => summarizeSegment(segment) ?? [])
   }
 
   /** Returns whether exactly this segment is stored locally. */
@@ -140,7 +140,7 @@ export class SegmentRetention {
   /** Downloads and verifies the segment from another node, and replaces the stub with it. */
   fetch(summary: SegmentSummary): Promise<void> {
     return this.runExclusive(async replacement => {
-      await writeSynced(this.options.fs, replacement, this.chunks(summary))
+      await writeFileAndSync(this.options.fs, replacement, this.chunks(summary))
       await this.#replaceStub(summary, replacement).catch((error: unknown) => {
         this.#find(summary)?.skipCorruptReplica(error)
         throw error
@@ -228,7 +228,7 @@ export class SegmentRetention {
 
   #find(summary: SegmentSummary): Segment | undefined {
     const segment = this.list.find(summary.segment)
-    const own = segment?.sealed && !segment.closed ? summaryOf(segment) : undefined
+    const own = segment?.sealed && !segment.closed ? summarizeSegment(segment) : undefined
     return own !== undefined && isSameSegment(own, summary) ? segment : undefined
   }
 }

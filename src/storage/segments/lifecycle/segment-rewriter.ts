@@ -1,8 +1,8 @@
 import type { OpenFile } from '../../file-system.js'
-import { ChecksumChain, computeFramesCrc } from '../format/checksums.js'
+import { computeFramesCrc, RunningChecksum } from '../format/checksums.js'
 import { encodeEventFrames, FRAME_HEADER_BYTES, readU32 } from '../format/event-frames.js'
 import {
-  RECORD_CHECKSUMS_AT,
+  RECORD_CHECKSUMS_OFFSET,
   RECORD_HEADER_BYTES,
   type RecordHeader,
   RecordHeaderEncoder
@@ -10,7 +10,7 @@ import {
 import { encodeFooter } from '../format/segment-footer.js'
 import { ShiftSide, ShiftTableWriter, translatePosition } from '../format/shift-table.js'
 import type { BlockReader } from '../read/block-reader.js'
-import { readHeader } from '../read/segment-block.js'
+import { requireRecordHeader } from '../read/segment-block.js'
 import { ShiftReader } from '../read/shift-reader.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
@@ -89,7 +89,7 @@ export class SegmentRewriter {
 
   async *#readRecords(): AsyncGenerator<ReadRecord[]> {
     const { path, dataLength, recordsCrc } = this.old
-    const chain = new ChecksumChain()
+    const chain = new RunningChecksum()
     let neededBytes = RECORD_HEADER_BYTES
     for (let position = 0; position < dataLength; ) {
       if (neededBytes > dataLength - position)
@@ -99,10 +99,10 @@ export class SegmentRewriter {
       const records: ReadRecord[] = []
       let offset = 0
       while (offset + RECORD_HEADER_BYTES <= bytes.length) {
-        const header = readHeader({ path, position }, bytes, offset)
+        const header = requireRecordHeader({ path, position }, bytes, offset)
         neededBytes = header.length
         if (offset + header.length > bytes.length) break
-        chain.add(bytes, offset + RECORD_CHECKSUMS_AT)
+        chain.add(bytes, offset + RECORD_CHECKSUMS_OFFSET)
         const frames = bytes.subarray(offset + RECORD_HEADER_BYTES, offset + header.length)
         records.push({ header, frames, position: position + offset })
         offset += header.length

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { replaceEventFile } from '../../event-file-guard.js'
 import { writeStub } from '../format/segment-stub.js'
 import type { EventSource } from '../read/event-cursor.js'
-import { scanSealed } from '../read/segment-scan.js'
+import { scanSealedSegment } from '../read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from '../repair/segment-repair.js'
 import type { Segment } from '../segment.js'
@@ -22,13 +22,13 @@ export class SegmentVersions {
   ) {}
 
   /** Makes cursors and point reads return corrected events from now on. */
-  correctWith(corrections: EventOverlay): void {
+  setOverlay(corrections: EventOverlay): void {
     this.source.corrections = corrections
   }
 
   /** Writes the next version of a segment to a separate file. Returns a function that replaces the old version with that file. */
   async rewrite(segment: number, options: RewriteOptions): Promise<() => Promise<void>> {
-    const old = this.source.segments.ofToken(segment)
+    const old = this.source.segments.segmentForToken(segment)
     assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rewritten')
     const next = newSegment(this.options, segment)
     await new SegmentRewriter(this.source.blocks, old, next).write(options)
@@ -37,7 +37,7 @@ export class SegmentVersions {
 
   /** Assembles a sealed segment from the records of several sources, in a separate file. `replace` installs it over the current file. */
   async rebuild(options: RebuildOptions): Promise<{ summary: SegmentSummary; replace: () => Promise<void> }> {
-    const old = this.source.segments.ofToken(options.expected.segment)
+    const old = this.source.segments.segmentForToken(options.expected.segment)
     assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rebuilt')
     assert(old.nextToken === options.expected.nextToken, 'a rebuilt segment must cover the same tokens')
     const summary = await rebuildSegment(this.options.fs, {
@@ -45,7 +45,7 @@ export class SegmentVersions {
       check: () => this.source.blocks.closing.signal.throwIfAborted()
     })
     const next = newSegment(this.options, summary.segment)
-    next.adopt(summary)
+    next.initFromSummary(summary)
     const replace = async () => {
       await quarantineIfForeign(this.options, { from: options.path, path: old.path })
       await this.#replace(old, next, options.path)
@@ -54,8 +54,8 @@ export class SegmentVersions {
   }
 
   /** Updates the stub of an offloaded segment after another node has rewritten the segment. `path` is a temporary path for the new stub. */
-  async adopt(summary: SegmentSummary, path: string): Promise<void> {
-    const old = this.source.segments.ofToken(summary.segment)
+  async updateStub(summary: SegmentSummary, path: string): Promise<void> {
+    const old = this.source.segments.segmentForToken(summary.segment)
     assert(
       old.isOffloaded && old.nextToken === summary.nextToken,
       'only a stub for the same tokens can be replaced by a stub'
@@ -67,7 +67,7 @@ export class SegmentVersions {
   /** Reads and verifies a segment from other nodes, and visits each record. The remote version may differ from that in the local stub. */
   async scanRemote(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
     const stub = this.#createStub(summary)
-    await scanSealed(stub, this.source.blocks, visit).finally(() =>
+    await scanSealedSegment(stub, this.source.blocks, visit).finally(() =>
       this.options.cache.evictFile(stub.cacheId)
     )
   }
@@ -75,7 +75,7 @@ export class SegmentVersions {
   #createStub(summary: SegmentSummary): Segment {
     const stub = newSegment(this.options, summary.segment)
     stub.isOffloaded = true
-    stub.adopt(summary)
+    stub.initFromSummary(summary)
     return stub
   }
 
@@ -83,7 +83,7 @@ export class SegmentVersions {
     if (old.closed) throw new Error(`${old.path} has been replaced or deleted`)
     next.written = next.fileLength
     next.index = undefined
-    next.recentFrom = Number.POSITIVE_INFINITY
+    next.cachedFromOffset = Number.POSITIVE_INFINITY
     old.replacement = this.#swapFiles(old, next, path)
     await old.replacement
     await this.options.fs.syncDirectory(this.options.directory)

@@ -4,7 +4,7 @@ import type { BlockIndex } from '../format/block-index.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError, isMediumError } from '../segment-errors.js'
-import { summaryOf } from '../segment-summary.js'
+import { summarizeSegment } from '../segment-summary.js'
 import type { OffloadedReader } from '../types.js'
 import { cacheKey, type ReadCache } from './read-cache.js'
 import { type BlockLocation, SegmentBlock } from './segment-block.js'
@@ -137,7 +137,7 @@ export class BlockReader {
     if (this.readOffloaded === undefined)
       throw corruptSegmentError(segment.path, position, 'its events have been offloaded to another node')
     const firstReplica = segment.nextReplica
-    await this.readOffloaded({ summary: summaryOf(segment)!, target, position, firstReplica, signal })
+    await this.readOffloaded({ summary: summarizeSegment(segment)!, target, position, firstReplica, signal })
     segment.lastReplica = firstReplica
     return target.length
   }

@@ -104,7 +104,7 @@ export class EventCursor {
     const { tail, segments, blocks } = this.source
     const { token } = this.#position
     if (token >= tail.firstToken) return tail.run(this.#position, countMax, bytesMax, positions)
-    const segment = segments.ofToken(token)
+    const segment = segments.segmentForToken(token)
     const index = blocks.index(segment)
     if (index instanceof Promise) return this.#wait(segment, index, countMax, bytesMax, positions)
     const block = this.#block(segment, index)

@@ -22,7 +22,7 @@ export class IndexedReader {
     bytesMax: number,
     wereJustRead = false
   ): Buffer[] | Promise<Buffer[]> {
-    const segment = this.source.segments.ofToken(token)
+    const segment = this.source.segments.segmentForToken(token)
     const { corruption } = segment
     let found: Buffer[] | Promise<Buffer[]>
     try {

@@ -3,7 +3,7 @@ import type { OpenFile } from '../../file-system.js'
 import { TRAILER_BYTES } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
-import { isSameSegment, summaryInTrailer, summaryOf } from '../segment-summary.js'
+import { decodeTrailerSummary, isSameSegment, summarizeSegment } from '../segment-summary.js'
 
 interface Entry {
   readonly opening: Promise<OpenFile>
@@ -110,11 +110,12 @@ async function openOwnFile(segment: Segment): Promise<OpenFile> {
 
 /** Detects a file that was swapped after startup. Only the trailer reveals this: an outdated or foreign file has valid event checksums. */
 async function requireOwnTrailer(segment: Segment, file: OpenFile): Promise<void> {
-  const expected = segment.sealed && segment.written === segment.fileLength ? summaryOf(segment) : undefined
+  const expected =
+    segment.sealed && segment.written === segment.fileLength ? summarizeSegment(segment) : undefined
   if (expected === undefined || segment.corruption !== undefined) return
   const bytes = Buffer.alloc(TRAILER_BYTES)
   await file.read(bytes, expected.fileLength - TRAILER_BYTES)
-  const found = summaryInTrailer(bytes, expected.fileLength)
+  const found = decodeTrailerSummary(bytes, expected.fileLength)
   if (found === undefined || !isSameSegment(found, expected))
     throw corruptSegmentError(segment.path, expected.dataLength, 'its footer is not the expected one')
 }

@@ -63,7 +63,7 @@ export class PointReader {
     const reader = new SpanReader(this.blocks, segment, limit, positions, events, bytesMax)
     const spans = firstSpans(this.#plan(segment, limit, positions.slice(0, inFile), events), bytesMax)
     if (spans.length === 0) return events
-    const isInPageCache = wereJustRead || spans[0]!.start >= segment.recentFrom
+    const isInPageCache = wereJustRead || spans[0]!.start >= segment.cachedFromOffset
     return isInPageCache && isSmall(spans) && reader.readNow(spans) ? events : reader.readInPool(spans)
   }
 

@@ -1,10 +1,10 @@
 import { systemClock, yieldToEventLoop } from '../../../kernel/index.js'
-import { ChecksumChain } from '../format/checksums.js'
+import { RunningChecksum } from '../format/checksums.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
-import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES, type RecordHeader } from '../format/record-header.js'
+import { RECORD_CHECKSUMS_OFFSET, RECORD_HEADER_BYTES, type RecordHeader } from '../format/record-header.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import type { TransactionRecord } from '../types.js'
-import { readHeader } from './segment-block.js'
+import { requireRecordHeader } from './segment-block.js'
 
 /** The byte range of a file that `scanRecords` reads. */
 export interface ScanSource {
@@ -54,8 +54,8 @@ class RecordScan implements ScanResult {
   nextToken: number
   records = 0
   readonly #chunks: ChunkReader
-  readonly #frameHeaders = new ChecksumChain()
-  readonly #chain = new ChecksumChain()
+  readonly #frameHeaders = new RunningChecksum()
+  readonly #chain = new RunningChecksum()
   /** File offset of the first byte that has not been visited. */
   #position: number
   /** Number of bytes needed to visit the next record. Until its header has been read, this is only the size of the header. */
@@ -99,7 +99,7 @@ class RecordScan implements ScanResult {
     const available = bytes.length - offset
     this.#needed = RECORD_HEADER_BYTES
     if (available < RECORD_HEADER_BYTES) return 0
-    const header = readHeader({ path: this.source.path, position: this.#position }, bytes, offset)
+    const header = requireRecordHeader({ path: this.source.path, position: this.#position }, bytes, offset)
     if (header.firstToken !== this.nextToken) {
       this.#throwCorrupt(
         offset,
@@ -116,7 +116,7 @@ class RecordScan implements ScanResult {
   #visitVerified(header: RecordHeader, bytes: Buffer, offset: number): void {
     const { logIndex, logTerm, firstToken, count, storedAtMs, length } = header
     const events = bytes.subarray(offset + RECORD_HEADER_BYTES, offset + length)
-    this.#chain.add(bytes, offset + RECORD_CHECKSUMS_AT)
+    this.#chain.add(bytes, offset + RECORD_CHECKSUMS_OFFSET)
     this.nextToken = firstToken + count
     this.records++
     this.#sliceEvents += count

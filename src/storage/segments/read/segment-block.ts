@@ -1,4 +1,4 @@
-import { ChecksumChain } from '../format/checksums.js'
+import { RunningChecksum } from '../format/checksums.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
 import {
   decodeRecordHeader,
@@ -77,7 +77,7 @@ export class SegmentBlock {
   }
 }
 
-const frameHeaders = new ChecksumChain()
+const frameHeaders = new RunningChecksum()
 
 class BlockVerifier {
   #offset = 0
@@ -117,7 +117,7 @@ class BlockVerifier {
   }
 
   #enterRecord(): void {
-    const header = readHeader(this.location, this.bytes, this.#offset)
+    const header = requireRecordHeader(this.location, this.bytes, this.#offset)
     if (header.firstToken !== this.location.firstToken + this.#count) {
       this.#throwCorrupt(
         `a record starts with token ${header.firstToken} instead of ${this.location.firstToken + this.#count}`
@@ -158,7 +158,7 @@ class BlockVerifier {
 }
 
 /** Decodes the record header at `offset` in `bytes`, which were read from `location`. Throws StorageCorruptionError if it is invalid. */
-export function readHeader(
+export function requireRecordHeader(
   location: { path: string; position: number },
   bytes: Buffer,
   offset: number

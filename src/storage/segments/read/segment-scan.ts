@@ -11,7 +11,7 @@ import { ShiftReader } from './shift-reader.js'
  * Visits each record of a sealed segment, bypassing the cache. Throws StorageCorruptionError if a record is invalid or the footer does not
  * match.
  */
-export async function scanSealed(
+export async function scanSealedSegment(
   segment: Segment,
   blocks: BlockReader,
   visit: TransactionVisitor

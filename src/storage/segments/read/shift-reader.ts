@@ -1,11 +1,11 @@
 import {
-  COUNT_RANGE,
   decodeShifts,
-  directoryRange,
   findShift,
-  pageRange,
   type SectionRange,
+  SHIFT_COUNT_RANGE,
   type ShiftSide,
+  shiftDirectoryRange,
+  shiftPageRange,
   translatePosition,
   verifySection
 } from '../format/shift-table.js'
@@ -26,14 +26,14 @@ export class ShiftReader {
   /** Translates positions between their original and current values. Loads only the pages that it needs, through the cache. */
   async translate(positions: readonly number[], from: ShiftSide): Promise<readonly number[]> {
     if (this.segment.version === 0) return positions
-    const shifts = (await this.#read(CacheItem.count, COUNT_RANGE)).readUInt32BE()
-    const directory = await this.#read(CacheItem.directory, directoryRange(shifts))
+    const shifts = (await this.#read(CacheItem.count, SHIFT_COUNT_RANGE)).readUInt32BE()
+    const directory = await this.#read(CacheItem.directory, shiftDirectoryRange(shifts))
     const translated: number[] = []
     let last: { page: number; shifts: Buffer } | undefined
     for (const position of positions) {
       const page = findShift(directory, position, from)
       if (last?.page !== page)
-        last = { page, shifts: await this.#read(CacheItem.firstPage + page, pageRange(shifts, page)) }
+        last = { page, shifts: await this.#read(CacheItem.firstPage + page, shiftPageRange(shifts, page)) }
       translated.push(translatePosition(last.shifts, position, from))
     }
     return translated

@@ -4,7 +4,12 @@ import { truncateEventFile, unlinkEventFile } from '../../event-file-guard.js'
 import { type OpenFile, openIfExists } from '../../file-system.js'
 import { StorageCorruptionError } from '../../storage-errors.js'
 import { BlockIndex } from '../format/block-index.js'
-import { countContiguous, EXTENT_BYTES, isSameExtent, type SegmentExtent } from '../format/segment-extent.js'
+import {
+  countContiguousExtents,
+  EXTENT_BYTES,
+  isSameExtent,
+  type SegmentExtent
+} from '../format/segment-extent.js'
 import { TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
 import type { ReadCache } from '../read/read-cache.js'
@@ -12,7 +17,7 @@ import { scanRecords } from '../read/record-scan.js'
 import { FOREIGN_FILE, readUnverified, wholeFileCorruption } from '../repair/corruption-scan.js'
 import { parseSegmentFileName, Segment, segmentPath, TEMPORARY_FILES } from '../segment.js'
 import { corruptSegmentError, isMediumError, UnreadableSegmentError } from '../segment-errors.js'
-import { summaryInTrailer } from '../segment-summary.js'
+import { decodeTrailerSummary } from '../segment-summary.js'
 import type {
   ManifestEntry,
   QuarantineFile,
@@ -47,7 +52,7 @@ export function newSegment(options: SegmentFilesOptions, firstToken: number): Se
   const { fs, directory, suffix, cache } = options
   const segment = new Segment(fs, directory, suffix, firstToken, cache.newId())
   segment.index = new BlockIndex(firstToken)
-  segment.recentFrom = 0
+  segment.cachedFromOffset = 0
   segment.extentBytes = options.extentBytes ?? EXTENT_BYTES
   return segment
 }
@@ -139,7 +144,7 @@ export class SegmentRecovery {
   async #inspect(firstToken: number, nextSegment: number): Promise<Segment> {
     const segment = newSegment(this.options, firstToken)
     segment.index = undefined
-    segment.recentFrom = Number.POSITIVE_INFINITY
+    segment.cachedFromOffset = Number.POSITIVE_INFINITY
     const { size, summary, isStub } = await this.#readEnd(segment.path)
     const entries = this.#manifest.get(firstToken) ?? []
     const isAccepted =
@@ -148,7 +153,7 @@ export class SegmentRecovery {
     const expected = isAccepted ? summary : entries[0]
     if (expected === undefined) {
       const tokens = { segment: firstToken, nextToken: nextSegment }
-      segment.adopt({ ...tokens, dataLength: size, fileLength: size, recordsCrc: 0 })
+      segment.initFromSummary({ ...tokens, dataLength: size, fileLength: size, recordsCrc: 0 })
       segment.footerCrc = undefined
       segment.corruption = wholeFileCorruption(tokens, 'proven', NO_FOOTER)
       return segment
@@ -157,7 +162,7 @@ export class SegmentRecovery {
       const detail = `it contains events ${expected.segment} to ${expected.nextToken - 1}, but the next segment starts with ${nextSegment}`
       throw corruptSegmentError(segment.path, expected.dataLength, `${detail}; a file is missing or misnamed`)
     }
-    segment.adopt(expected)
+    segment.initFromSummary(expected)
     // The manifest has everything that a stub contains, so the next scrub can rewrite a corrupt stub.
     segment.isOffloaded = isAccepted ? isStub : size === STUB_BYTES
     if (isAccepted || segment.isOffloaded) return segment
@@ -177,7 +182,7 @@ export class SegmentRecovery {
       const size = await file.size()
       const bytes = await readUnverified(file, Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES)
       const stub = decodeStub(bytes)
-      return { size, summary: stub ?? summaryInTrailer(bytes, size), isStub: stub !== undefined }
+      return { size, summary: stub ?? decodeTrailerSummary(bytes, size), isStub: stub !== undefined }
     } finally {
       await file.close()
     }
@@ -234,10 +239,10 @@ export class SegmentRecovery {
         throw corruptSegmentError(segment.path, position + count, 'the file is truncated')
     }
     const { extents, tailAt } = this.known
-    if (countContiguous(extents, segment.firstToken) < extents.length)
+    if (countContiguousExtents(extents, segment.firstToken) < extents.length)
       throw corruptSegmentError(segment.path, 0, 'its extents are not contiguous')
     segment.resume(extents.filter(extent => extent.length <= tailAt))
-    segment.recentFrom = segment.dataLength
+    segment.cachedFromOffset = segment.dataLength
     segment.written = length
     const { path, nextToken: firstToken, dataLength: position } = segment
     await scanRecords({ path, firstToken, position, length, read }, (record, recordAt, bytes, at) => {

@@ -1,9 +1,9 @@
 import type { OpenFile } from '../../file-system.js'
 import { StorageCorruptionError } from '../../storage-errors.js'
-import { ChecksumChain } from '../format/checksums.js'
+import { RunningChecksum } from '../format/checksums.js'
 import {
   decodeRecordHeader,
-  RECORD_CHECKSUMS_AT,
+  RECORD_CHECKSUMS_OFFSET,
   RECORD_HEADER_BYTES,
   RECORD_MAGIC,
   type RecordHeader
@@ -12,7 +12,7 @@ import { decodeTrailer, TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeStub } from '../format/segment-stub.js'
 import { scanRecords } from '../read/record-scan.js'
 import { parseSegmentFileName, segmentPath } from '../segment.js'
-import { exactReader } from '../segment-summary.js'
+import { createExactReader } from '../segment-summary.js'
 import type { SegmentCheckpoint, SegmentDirectory, TransactionRecord } from '../types.js'
 
 /** The transactions that event files contain beyond a checkpoint. */
@@ -53,7 +53,7 @@ class UncheckpointedSearch {
   #events = 0
   readonly #segments = new Set<number>()
   #newest: UncheckpointedTransactions['newest'] | undefined
-  readonly #chain = new ChecksumChain()
+  readonly #chain = new RunningChecksum()
   /** False while `#end` is a checkpoint without a checksum, as written by older releases. */
   #isChainKnown = true
   /** Whether the file ends at `#end`, so that there is nothing to read. This is the case for every idle context. */
@@ -113,10 +113,10 @@ class UncheckpointedSearch {
   async #readRecords(file: OpenFile, length: number): Promise<boolean> {
     const { nextToken: firstToken, length: position } = this.#end
     const { path } = file
-    const read = exactReader(file)
+    const read = createExactReader(file)
     try {
       await scanRecords({ path, firstToken, position, length, read }, (record, at, bytes, headerAt) => {
-        this.#chain.add(bytes, headerAt + RECORD_CHECKSUMS_AT)
+        this.#chain.add(bytes, headerAt + RECORD_CHECKSUMS_OFFSET)
         this.#add(record, at + RECORD_HEADER_BYTES + record.events.length)
       })
       return true

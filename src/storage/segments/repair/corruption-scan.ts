@@ -1,9 +1,9 @@
 import { type FileSystem, type OpenFile, openIfExists } from '../../file-system.js'
-import { ChecksumChain } from '../format/checksums.js'
-import { RECORD_CHECKSUMS_AT } from '../format/record-header.js'
+import { RunningChecksum } from '../format/checksums.js'
+import { RECORD_CHECKSUMS_OFFSET } from '../format/record-header.js'
 import { TRAILER_BYTES } from '../format/segment-footer.js'
 import { isMediumError } from '../segment-errors.js'
-import { isFooterOf, isSameSegment, summaryInTrailer } from '../segment-summary.js'
+import { decodeTrailerSummary, isFooterOf, isSameSegment } from '../segment-summary.js'
 import type { Corruption, CorruptRegion, SegmentSummary } from '../types.js'
 import { ByteWindow, isIntactRecord, mergeFrames, type ReadBytes, walkRecords } from './record-walk.js'
 
@@ -66,7 +66,7 @@ async function inspect(read: ReadBytes, size: number, expected: SegmentSummary) 
   const { dataLength, fileLength } = expected
   const isSealed = fileLength > dataLength
   const inTrailer = isSealed
-    ? summaryInTrailer(await read(Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES), size)
+    ? decodeTrailerSummary(await read(Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES), size)
     : undefined
   const { regions, recordsCrc } = await findCorruptRegions(new ByteWindow(read), expected)
   if (
@@ -99,7 +99,7 @@ async function findCorruptRegions(window: ByteWindow, { segment, nextToken, data
     if (last?.nextToken !== region.firstToken) regions.push(region)
     else regions[regions.length - 1] = { ...region, firstToken: last.firstToken, position: last.position }
   }
-  let chain: ChecksumChain | undefined = new ChecksumChain()
+  let chain: RunningChecksum | undefined = new RunningChecksum()
   const spans = walkRecords(
     window,
     { position: 0, token: segment },
@@ -113,7 +113,7 @@ async function findCorruptRegions(window: ByteWindow, { segment, nextToken, data
       continue
     }
     const record = await window.at(position, header.length)
-    chain?.add(record, RECORD_CHECKSUMS_AT)
+    chain?.add(record, RECORD_CHECKSUMS_OFFSET)
     if (isIntactRecord(record, header)) continue
     for (const { index, count, offset, end } of mergeFrames([record], header).corrupt) {
       const tokens = { firstToken: token + index, nextToken: token + index + count }

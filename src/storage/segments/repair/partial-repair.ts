@@ -3,7 +3,7 @@ import { RECORD_HEADER_BYTES, type RecordHeader } from '../format/record-header.
 import type { Corruption, RecordSource, SegmentSummary } from '../types.js'
 import { readUnverified } from './corruption-scan.js'
 import { ByteWindow, decodeHeaderForToken, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
-import { readUpTo } from './segment-assembler.js'
+import { readFromCandidate } from './segment-assembler.js'
 
 export interface PartialRepairOptions {
   readonly path: string
@@ -44,7 +44,7 @@ export async function repairRecords(fs: FileSystem, options: PartialRepairOption
 async function mergeWithSources(own: Buffer, header: RecordHeader, sources: readonly RecordSource[]) {
   const copies = [own]
   for (const source of sources) {
-    const copy = await readUpTo({ source, bytes: Buffer.alloc(0) }, header.firstToken, header.length)
+    const copy = await readFromCandidate({ source, bytes: Buffer.alloc(0) }, header.firstToken, header.length)
     if ((decodeHeaderForToken(copy, header.firstToken) ?? header).framesCrc !== header.framesCrc) continue
     copies.push(copy)
     const { record, corrupt } = mergeFrames(copies, header)

@@ -1,4 +1,4 @@
-import { ChecksumChain } from '../format/checksums.js'
+import { RunningChecksum } from '../format/checksums.js'
 import { FRAME_HEADER_BYTES, frameCount, readU32, verifyFrame } from '../format/event-frames.js'
 import {
   decodeRecordHeader,
@@ -77,7 +77,7 @@ export function decodeHeaderForToken(bytes: Buffer, token: number): RecordHeader
   return header?.firstToken === token ? header : undefined
 }
 
-const frameHeaders = new ChecksumChain()
+const frameHeaders = new RunningChecksum()
 
 /** Returns whether the bytes start with the complete record for this header, and all its events match their checksums. */
 export function isIntactRecord(bytes: Buffer, header: RecordHeader): boolean {

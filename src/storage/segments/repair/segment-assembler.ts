@@ -1,9 +1,9 @@
 import { StorageCorruptionError } from '../../storage-errors.js'
 import { BlockIndex } from '../format/block-index.js'
-import { ChecksumChain, computeFramesCrc, correctSingleBit } from '../format/checksums.js'
+import { computeFramesCrc, correctSingleBit, RunningChecksum } from '../format/checksums.js'
 import {
   decodeRecordHeader,
-  RECORD_CHECKSUMS_AT,
+  RECORD_CHECKSUMS_OFFSET,
   RECORD_HEADER_BYTES,
   type RecordHeader,
   RecordHeaderEncoder
@@ -59,7 +59,7 @@ export class SegmentAssembler {
   #shifts: Buffer | undefined
   #lostEvents = 0
   /** Checksum over the record headers as they were before placeholders were inserted. Undefined once a header turns out to be lost. */
-  #originalHeaders: ChecksumChain | undefined = new ChecksumChain()
+  #originalHeaders: RunningChecksum | undefined = new RunningChecksum()
   /** Maps the first token of each of the `stubs` to its file offset. */
   readonly #stubStarts = new Map<number, number>()
   #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
@@ -116,7 +116,7 @@ export class SegmentAssembler {
     for (const source of this.options.sources) {
       const first = await source.records(token, 0, RECORDS_BYTES_MAX)
       if (first.length === 0) continue
-      const bytes = await readUpTo(
+      const bytes = await readFromCandidate(
         { source, bytes: first },
         token,
         decodeHeaderForToken(first, token)?.length ?? 0
@@ -132,7 +132,7 @@ export class SegmentAssembler {
       // From a fallback source, take only the record that was corrupt. Its later records may belong to another version of the segment.
       const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
       for (let at = 0; at < length; at += decodeRecordHeader(bytes, at)!.length)
-        this.#originalHeaders?.add(bytes, at + RECORD_CHECKSUMS_AT)
+        this.#originalHeaders?.add(bytes, at + RECORD_CHECKSUMS_OFFSET)
       if (length > 0) return bytes.subarray(0, length)
       candidates.push({ source, bytes })
     }
@@ -168,9 +168,11 @@ export class SegmentAssembler {
       decodeHeaderForToken(bytes, token)
     )
     if (head === undefined) return this.#replaceRecords(candidates)
-    this.#originalHeaders?.add(head, RECORD_CHECKSUMS_AT)
+    this.#originalHeaders?.add(head, RECORD_CHECKSUMS_OFFSET)
     const header = decodeHeaderForToken(head, token)!
-    const copies = await Promise.all(candidates.map(candidate => readUpTo(candidate, token, header.length)))
+    const copies = await Promise.all(
+      candidates.map(candidate => readFromCandidate(candidate, token, header.length))
+    )
     const { record, corrupt } = mergeFrames(copies, header)
     head.copy(record)
     for (const version of corrupt.length > 0 ? otherVersions : []) {
@@ -275,7 +277,11 @@ export class SegmentAssembler {
 }
 
 /** Extends the candidate's bytes to `length` by reading from its source. Returns fewer bytes if the source has no more. */
-export async function readUpTo({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
+export async function readFromCandidate(
+  { source, bytes }: Candidate,
+  token: number,
+  length: number
+): Promise<Buffer> {
   const chunks = [bytes]
   for (let offset = bytes.length; offset < length; offset += chunks.at(-1)!.length) {
     chunks.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))

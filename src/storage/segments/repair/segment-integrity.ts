@@ -9,7 +9,7 @@ import type { EventSource } from '../read/event-cursor.js'
 import type { SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from '../segment.js'
 import { UnreadableSegmentError } from '../segment-errors.js'
-import { isSameSegment, summaryOf } from '../segment-summary.js'
+import { isSameSegment, summarizeSegment } from '../segment-summary.js'
 import type { Corruption, CorruptSegment, RecordSource, RepairCoordinator } from '../types.js'
 import { type BeforeReadHook, findCorruption, readUnverified } from './corruption-scan.js'
 import { repairRecords } from './partial-repair.js'
@@ -83,7 +83,7 @@ export class SegmentIntegrity {
    * source if the segment was rewritten and has lost its footer. The file could then be an older version that still contains erased
    * content.
    */
-  ownSources(firstToken: number): RecordSource[] {
+  localSources(firstToken: number): RecordSource[] {
     const { version = 0, corruption } = this.dependencies.segments.find(firstToken) ?? {}
     return version > 0 && corruption?.identity === 'unproven' ? [] : [this.source]
   }
@@ -119,7 +119,7 @@ export class SegmentIntegrity {
     if (!(error instanceof StorageCorruptionError)) throw error
     // `repairs` is not set yet while the log is replayed at startup. A failure here keeps the replica closed until the file is repaired.
     if (repairs === undefined) {
-      const expected = segment.sealed ? summaryOf(segment) : undefined
+      const expected = segment.sealed ? summarizeSegment(segment) : undefined
       throw expected === undefined ? error : new UnreadableSegmentError(expected, error)
     }
     const { fileChanges } = segment
@@ -157,7 +157,7 @@ export class SegmentIntegrity {
     const { fs } = this.options
     const { signal } = this.dependencies.blocks.closing
     signal.throwIfAborted()
-    const expected = summaryOf(segment)
+    const expected = summarizeSegment(segment)
     if (expected === undefined || expected.dataLength === 0) return
     if (segment.isOffloaded) return this.#checkStub(segment)
     if (segment.written < expected.fileLength) await this.dependencies.flush()
@@ -173,7 +173,7 @@ export class SegmentIntegrity {
 
   async #checkStub(segment: Segment): Promise<void> {
     const { retention, versions } = this.dependencies
-    const summary = summaryOf(segment)!
+    const summary = summarizeSegment(segment)!
     const file = await openIfExists(this.options.fs, segment.path)
     const bytes = await (file && readUnverified(file, 0, STUB_BYTES + 1).finally(() => file.close()))
     const stub = bytes && decodeStub(bytes)
@@ -181,7 +181,7 @@ export class SegmentIntegrity {
     if ((stub && isSameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
     await retention.runExclusive(async () => {
       if (segment.closed || !segment.isOffloaded) return
-      await versions.adopt(summary, join(this.options.directory, REPLACEMENT_FILE))
+      await versions.updateStub(summary, join(this.options.directory, REPLACEMENT_FILE))
       this.options.log.warn({ file: segment.path }, 'repaired the corrupt stub of an event segment')
     })
   }
@@ -202,7 +202,7 @@ export class SegmentIntegrity {
     sources: readonly RecordSource[],
     summaries: () => Promise<readonly ExpectedSegment[]>
   ): Promise<void> {
-    const known = summaryOf(segment)
+    const known = summarizeSegment(segment)
     const { firstToken, nextToken, fileLength } = segment
     const expected = known ??
       (await summaries()).find(one => one.nextToken === nextToken) ?? {
@@ -250,7 +250,7 @@ export class SegmentIntegrity {
 
   async #repairRecords(segment: Segment, sources: readonly RecordSource[]): Promise<void> {
     const { path, corruption } = segment
-    const expected = summaryOf(segment)
+    const expected = summarizeSegment(segment)
     if (expected === undefined || corruption === undefined) return
     const change = (write: () => Promise<void>) => segment.patch(write)
     await repairRecords(this.options.fs, { path, expected, corruption, sources, change }).catch(
@@ -266,7 +266,7 @@ export class SegmentIntegrity {
   async #fileOf(token: number): Promise<RecordFile | undefined> {
     const { segments, flush } = this.dependencies
     if (token < segments.all[0]!.firstToken || token >= segments.active.nextToken) return undefined
-    const segment = segments.ofToken(token)
+    const segment = segments.segmentForToken(token)
     if (segment.isOffloaded || segment.corruption?.identity === 'foreign') return undefined
     if (segment.written < segment.fileLength) await flush()
     if (!this.#files.has(segment)) this.#files.set(segment, new RecordFile(segment))

@@ -3,7 +3,7 @@ import { replaceEventFile } from '../../event-file-guard.js'
 import type { FileSystem } from '../../file-system.js'
 import { readFirstTransactionId } from '../recovery/segment-identity.js'
 import { REPAIR_FILE, Segment } from '../segment.js'
-import { exactReader, summaryOf, verifySegment } from '../segment-summary.js'
+import { createExactReader, summarizeSegment, verifySegment } from '../segment-summary.js'
 import type { QuarantineFile, SegmentSummary } from '../types.js'
 import { readUnverified } from './corruption-scan.js'
 import { type AssemblyOptions, ForeignRecordsError, SegmentAssembler } from './segment-assembler.js'
@@ -55,7 +55,7 @@ export async function patchFile(
       const size = await source.size()
       for (let position = 0; position < size; position += PATCH_BYTES) {
         const bytes = Buffer.allocUnsafe(Math.min(PATCH_BYTES, size - position))
-        await exactReader(source)(bytes, position)
+        await createExactReader(source)(bytes, position)
         if (!bytes.equals(await readUnverified(target, position, bytes.length)))
           await target.write([bytes], position)
       }
@@ -132,7 +132,7 @@ async function writeAssembled(fs: FileSystem, options: RebuildOptions): Promise<
     const next = new Segment(fs, '', '', options.expected.segment, 0)
     await new SegmentAssembler(next, { ...options, write }).run()
     await file.sync()
-    return summaryOf(next)!
+    return summarizeSegment(next)!
   } finally {
     await file.close()
   }

@@ -3,7 +3,7 @@ import type { FileSystem } from '../../file-system.js'
 import type { BlockReader } from '../read/block-reader.js'
 import { Segment } from '../segment.js'
 import type { SegmentList } from '../segment-list.js'
-import { summaryOf } from '../segment-summary.js'
+import { summarizeSegment } from '../segment-summary.js'
 import type { RecordSource, SegmentSummary } from '../types.js'
 import { type FileSlice, LocalRecordSource, type RecordFile } from './record-source.js'
 import { type ExpectedSegment, SegmentAssembler } from './segment-assembler.js'
@@ -113,6 +113,6 @@ export class VirtualSegments {
       shifts: range => this.files.source.shifts({ ...range, version: 0 })
     }
     const footer = await new SegmentAssembler(next, { expected, sources: [source], write }).run()
-    return { summary: summaryOf(next)!, slices, footer }
+    return { summary: summarizeSegment(next)!, slices, footer }
   }
 }

@@ -6,7 +6,7 @@ import { PROBE_FILE } from '../segment.js'
  * Checks that a file can be created, written, fsynced and removed in a context's directory, and rejects otherwise. Without this check, a
  * replica on a failed disk would rejoin its group each time it is reopened, only to fail and leave again.
  */
-export async function probeWrites(fs: FileSystem, directory: string): Promise<void> {
+export async function checkDirectoryWritable(fs: FileSystem, directory: string): Promise<void> {
   const path = join(directory, PROBE_FILE)
   await fs.createDirectory(directory)
   await fs.remove(path)

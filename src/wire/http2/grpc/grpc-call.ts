@@ -19,7 +19,7 @@ export interface CallOwner {
   readonly options: DeframerOptions
   afterRoundTrip(task: () => void): void
   /** Called when the call has ended. */
-  ended(call: GrpcCall): void
+  onCallEnded(call: GrpcCall): void
 }
 
 /** The five-byte message prefix. All calls can share this buffer because a stream copies it on write. */
@@ -160,6 +160,6 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   #close(): void {
     this.#listener = undefined
     this.#deframer.close()
-    this.owner.ended(this)
+    this.owner.onCallEnded(this)
   }
 }

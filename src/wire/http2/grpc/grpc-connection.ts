@@ -65,7 +65,7 @@ export class GrpcConnection implements RequestHandler, CallOwner {
     })
   }
 
-  ended(call: GrpcCall): void {
+  onCallEnded(call: GrpcCall): void {
     if (this.#deadlines.size > 0) this.#deadlines.delete(call)
   }
 

@@ -2,11 +2,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { type BindingName, bindingNamed } from '../../../../plugins/rocksdb/bindings.js'
+import { type BindingName, findBindingByName } from '../../../../plugins/rocksdb/bindings.js'
 import type { EngineStore } from '../../../../plugins/rocksdb/engine-store.js'
 import { findInstalledBinding } from '../../../../plugins/rocksdb/installed-binding.js'
 import { createStateStore } from '../../../../plugins/rocksdb/open-state-store.js'
-import { probe } from '../../../../plugins/rocksdb/probe.js'
+import { probeBinding } from '../../../../plugins/rocksdb/probe.js'
 import { currentRuntime } from '../../../../plugins/rocksdb/runtime.js'
 import { verifyBinding } from '../../../../plugins/rocksdb/verify-binding.js'
 import { type Logger, silentLogger } from '../../../../src/kernel/index.js'
@@ -24,13 +24,13 @@ export function storeIn(directory: string, engine: string, log: Logger = silentL
 
 /** Returns the reason to skip a binding's tests on this machine, or undefined if the binding works. */
 export async function reasonToSkip(t: Test, name: BindingName): Promise<string | undefined> {
-  const installed = findInstalledBinding(bindingNamed(name)!)
+  const installed = findInstalledBinding(findBindingByName(name)!)
   if (installed === undefined) return `${name} is not installed`
   const directory = await temporaryDirectory(t)
   const result = await verifyBinding(installed, currentRuntime(), {
     find: async () => undefined,
     store: async () => {},
-    probe: candidate => probe(candidate, directory)
+    probe: candidate => probeBinding(candidate, directory)
   })
   return result.works ? undefined : `${name} does not work here: ${result.why}`
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { BackupFile, Manifest } from '../../../../plugins/backup/manifest.js'
-import { savedFirstToken } from '../../../../src/eventstore/index.js'
+import { firstTokenOfCheckpoint } from '../../../../src/eventstore/index.js'
 import type { FaultyFile } from '../../../../src/storage/testing/faulty-file.js'
 import type { FaultyFileSystem } from '../../../../src/storage/testing.js'
 import { intactFrames } from '../oracle/event-parser.js'
@@ -43,7 +43,7 @@ function parseContexts(volume: FaultyFileSystem, folder: string, { contexts }: M
     const isIntact = [...segments, ...keys].every(file => find(file)?.sha256 === file.sha256)
     const tokens = (isIntact ? segments : [])
       .flatMap(file => find(file)!.ids.map((id, i) => [id, file.summary.segment + i] as const))
-      .filter(([, token]) => token >= savedFirstToken(checkpoint))
+      .filter(([, token]) => token >= firstTokenOfCheckpoint(checkpoint))
     return { name, group, isIntact, tokens: new Map(tokens) }
   })
 }

@@ -13,12 +13,12 @@ import {
   type NodeCalls,
   OutboundCalls,
   type OutgoingCall,
-  openFrame,
   type PeerAddress,
   type PeerHandshake,
   type PeerInfo,
   type PeerLink,
   type PeerTarget,
+  parseFrameHeader,
   RejectedCall,
   ServedMethods
 } from '../../../../src/peers/index.js'
@@ -308,7 +308,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
 
 /** Returns a function that writes frames to the channel at the other end of the connection. */
 function carrier(connection: Connection, to: NodeProcess, channel: InboundCalls | OutboundCalls) {
-  const reader = new FrameReader((bytes, start, end) => channel.onFrame(openFrame(bytes, start, end)))
+  const reader = new FrameReader((bytes, start, end) => channel.onFrame(parseFrameHeader(bytes, start, end)))
   return (buffers: readonly Buffer[]): boolean => {
     const bytes = Buffer.concat(buffers)
     connection.send(to, () => reader.read(bytes))

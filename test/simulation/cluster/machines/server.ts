@@ -11,7 +11,7 @@ import {
 } from '../../../../src/cluster/index.js'
 import { Consensus } from '../../../../src/consensus/index.js'
 import { assembleEventStore, type EventStore } from '../../../../src/eventstore/index.js'
-import { settingsFrom } from '../../../../src/kernel/config/index.js'
+import { createSettings } from '../../../../src/kernel/config/index.js'
 import type { Settings } from '../../../../src/kernel/index.js'
 import { type FileSystem, Journal } from '../../../../src/storage/index.js'
 import { mounted } from '../../../support/mounted-file-system.js'
@@ -225,7 +225,7 @@ function settingsOf({ autoclusterFirst: first, autoclusterPeers: peers }: Machin
       'axoniq.axonserver.autocluster.dcb': 'seats',
       'myelin.autocluster.peers': peers.join()
     }
-    cachedSettings.set(key, settingsFrom({ ...autocluster }, '/'))
+    cachedSettings.set(key, createSettings({ ...autocluster }, '/'))
   }
   return cachedSettings.get(key)!
 }

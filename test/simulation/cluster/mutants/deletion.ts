@@ -27,7 +27,9 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'no-clock-quorum',
     description: 'the leader uses only its own clock to timestamp and delete events',
-    patches: [{ file: 'src/cluster/tiering/cluster-clock', find: 'agreedOffset(readings)', replace: 'own' }],
+    patches: [
+      { file: 'src/cluster/tiering/cluster-clock', find: 'majorityClockOffset(readings)', replace: 'own' }
+    ],
     with: ['deletion', 'earlyDeletion', 'clockSteps', 'leadership'],
     isExclusive: true,
     seed: 3

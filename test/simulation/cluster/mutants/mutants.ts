@@ -57,7 +57,11 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         find: 'if (unconfirmed.length > 0)',
         replace: 'if (false)'
       },
-      { file: 'src/cluster/membership/bootstrap-guard', find: 'this.rival === undefined', replace: 'true' }
+      {
+        file: 'src/cluster/membership/bootstrap-guard',
+        find: 'this.otherClusterNode === undefined',
+        replace: 'true'
+      }
     ],
     with: ['wipeFirst'],
     seed: 1
@@ -93,7 +97,11 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description:
       'a SECONDARY is removed although it has the last copy of offloaded events, and its quarantine is never read',
     patches: [
-      { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' },
+      {
+        file: 'src/cluster/components',
+        find: 'retention.guard.lastCopyHolders(context, actual)',
+        replace: '[]'
+      },
       {
         file: 'src/eventstore/core/removal/spare-segments',
         find: 'await this.listDirectories(context)',

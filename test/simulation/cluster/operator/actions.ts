@@ -1,8 +1,8 @@
 import {
   ADMIN_CONTEXT,
-  DELETES_LAST_COPY,
+  DELETES_LAST_COPY_PROPERTY,
   NODE_ROLES,
-  RETENTION_TIME
+  RETENTION_TIME_PROPERTY
 } from '../../../../src/cluster/index.js'
 import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
 import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
@@ -225,7 +225,10 @@ async function setRetention(
   const context = (await console.currentMetadata()).find(name)
   if (context === undefined) return
   const history = console.world.ledger.historyOf(context)
-  const properties = { [RETENTION_TIME]: time, [DELETES_LAST_COPY]: String(Number.isFinite(deletesAfterMs)) }
+  const properties = {
+    [RETENTION_TIME_PROPERTY]: time,
+    [DELETES_LAST_COPY_PROPERTY]: String(Number.isFinite(deletesAfterMs))
+  }
   history.retentionMs = Math.min(history.retentionMs, deletesAfterMs)
   const after = await console.sendUntilCertain(
     `set ${JSON.stringify(properties)} on ${name}`,

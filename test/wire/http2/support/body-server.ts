@@ -54,7 +54,7 @@ export async function serveBodies(t: Test, options: ConnectionOptions): Promise<
     const connection: Http2Connection = new Http2Connection(
       {
         schedule: () => setImmediate(() => connection.flush()),
-        write: bytes => socket.write(bytes, () => connection.sent()),
+        write: bytes => socket.write(bytes, () => connection.onWriteComplete()),
         end: () => socket.end()
       },
       bodyHandler,
@@ -64,7 +64,7 @@ export async function serveBodies(t: Test, options: ConnectionOptions): Promise<
     socket.on('error', () => {})
     socket.on('close', () => {
       sockets.delete(socket)
-      connection.lost()
+      connection.onSocketClosed()
     })
   })
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))

@@ -40,7 +40,7 @@ export class FakeSocket implements ByteSink {
 
   /** Reports all pending writes as sent. */
   completeWrites(): void {
-    for (; this.#pendingWrites > 0; this.#pendingWrites--) this.connection.sent()
+    for (; this.#pendingWrites > 0; this.#pendingWrites--) this.connection.onWriteComplete()
   }
 
   sendPreface(): this {

@@ -1,5 +1,5 @@
 import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
-import { eventTerms, keyField, type Term } from '../../../core/tags/terms.js'
+import { eventTerms, type Term, termKeyField } from '../../../core/tags/terms.js'
 import { encodeLocation, type PostingList, type PostingSource } from './posting-list.js'
 
 /** Estimated memory overhead of a term (excluding its characters), and of one number in a growing array. */
@@ -67,7 +67,7 @@ export class Memtable implements PostingSource {
     // A Map iterator that is not yet exhausted also visits entries added after it was created.
     this.#unkeyed ??= this.#events.keys()
     for (; this.#keyedTerms < this.#events.size; this.#keyedTerms++)
-      this.#keys.add(keyField(this.#unkeyed.next().value))
+      this.#keys.add(termKeyField(this.#unkeyed.next().value))
     return [...this.#keys].map(key => value + key).filter(tag => tag !== value && this.#events.has(tag))
   }
 

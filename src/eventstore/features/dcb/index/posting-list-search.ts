@@ -2,12 +2,12 @@ import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { type Criteria, type Criterion, matches } from '../../../core/tags/criteria.js'
 import type { Term } from '../../../core/tags/terms.js'
 import {
-  completeUpTo,
   type Match,
   mergeMatches,
   type PostingList,
   type PostingSource,
-  type SearchRange
+  type SearchRange,
+  searchedRangeEnd
 } from './posting-list.js'
 
 const END = Number.POSITIVE_INFINITY
@@ -28,7 +28,7 @@ export class PostingListSearch {
   async find(criteria: Criteria, range: SearchRange): Promise<readonly Match[]> {
     let found: readonly Match[] = []
     for (const criterion of criteria) {
-      const more = await this.#intersect(criterion, { ...range, to: completeUpTo(found, range) })
+      const more = await this.#intersect(criterion, { ...range, to: searchedRangeEnd(found, range) })
       found = mergeMatches(found, more, range.limit)
       if (more.length > 0) this.slicer.spend(found.length)
     }

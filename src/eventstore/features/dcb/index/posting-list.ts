@@ -109,6 +109,6 @@ export function mergeMatches(
 }
 
 /** Returns the token before which `found` contains every match. That is `to`, unless the search stopped at `limit`. */
-export function completeUpTo(found: readonly Match[], { to, limit }: SearchRange): number {
+export function searchedRangeEnd(found: readonly Match[], { to, limit }: SearchRange): number {
   return found.length < limit ? to : found.at(-1)!.token + 1
 }

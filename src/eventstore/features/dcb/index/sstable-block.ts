@@ -8,9 +8,9 @@ import { EncodedPostingList, POSTING_BYTES } from './posting-list.js'
  * Leaves have height 0. An entry in an inner block holds a child's last term and token, with the child's block number as the location.
  */
 export const BLOCK_BYTES = 4096
-const HEIGHT_AT = 4
-const COUNT_AT = 6
-const ENTRIES_AT = 8
+const HEIGHT_OFFSET = 4
+const COUNT_OFFSET = 6
+const ENTRIES_OFFSET = 8
 
 /** One block of an SSTable. See `BLOCK_BYTES` for the layout. */
 export class SSTableBlock {
@@ -20,16 +20,16 @@ export class SSTableBlock {
 
   static empty(height: number): SSTableBlock {
     const bytes = Buffer.alloc(BLOCK_BYTES)
-    bytes.writeUInt16BE(height, HEIGHT_AT)
+    bytes.writeUInt16BE(height, HEIGHT_OFFSET)
     return new SSTableBlock(bytes)
   }
 
   get height(): number {
-    return this.bytes.readUInt16BE(HEIGHT_AT)
+    return this.bytes.readUInt16BE(HEIGHT_OFFSET)
   }
 
   get count(): number {
-    return this.bytes.readUInt16BE(COUNT_AT)
+    return this.bytes.readUInt16BE(COUNT_OFFSET)
   }
 
   term(entry: number): Term {
@@ -80,7 +80,7 @@ export class SSTableBlock {
     const fittingBytes = Math.min(postings.length, freeBytes - (freeBytes % POSTING_BYTES))
     const copied = postings.copy(bytes, postingsAt, 0, fittingBytes)
     bytes.writeUInt16BE(postingsAt + copied, BLOCK_BYTES - 2 * entries)
-    bytes.writeUInt16BE(entries, COUNT_AT)
+    bytes.writeUInt16BE(entries, COUNT_OFFSET)
     return copied
   }
 
@@ -94,11 +94,11 @@ export class SSTableBlock {
   }
 
   #checksum(seed: number): number {
-    return crc32(this.bytes.subarray(HEIGHT_AT), seed >>> 0)
+    return crc32(this.bytes.subarray(HEIGHT_OFFSET), seed >>> 0)
   }
 
   #start(entry: number): number {
-    return entry === 0 ? ENTRIES_AT : this.bytes.readUInt16BE(BLOCK_BYTES - 2 * entry)
+    return entry === 0 ? ENTRIES_OFFSET : this.bytes.readUInt16BE(BLOCK_BYTES - 2 * entry)
   }
 
   #postingsAt(entry: number): number {

@@ -48,7 +48,7 @@ export interface TagIndexStats {
  * It then catches up in the background. Meanwhile, searches scan the unindexed events, so results never depend on the index's progress.
  */
 export class TagIndex {
-  /** The indexed names of events below this token may be stale (see `index-versions.ts`). */
+  /** The indexed names of events below this token may be stale (see `versioned-tag-index.ts`). */
   staleNamesBefore = 0
   #tables: SSTable[] = []
   /** Full memtables waiting to be flushed, oldest first. */

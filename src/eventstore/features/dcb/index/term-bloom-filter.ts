@@ -8,7 +8,7 @@ const BYTES_PER_TERM = 2
 const BYTES_MAX = 1024 * 1024
 /** On disk, the filter follows the last block: `u32 checksum, u32 length`, then the bits. */
 const HEADER_BYTES = 8
-const LENGTH_AT = 4
+const LENGTH_OFFSET = 4
 
 /** A Bloom filter over one SSTable's terms. Most tables have no events for a given entity, so searches skip them without a disk read. */
 export class TermBloomFilter {
@@ -26,7 +26,7 @@ export class TermBloomFilter {
   static async read(file: OpenFile, position: number, seed: number): Promise<TermBloomFilter> {
     const header = Buffer.alloc(HEADER_BYTES)
     await file.read(header, position)
-    const length = header.readUInt32BE(LENGTH_AT)
+    const length = header.readUInt32BE(LENGTH_OFFSET)
     const bits = Buffer.alloc(Math.min(length, BYTES_MAX))
     if (length > 0) await file.read(bits, position + HEADER_BYTES)
     const filter = new TermBloomFilter(bits)
@@ -60,7 +60,7 @@ export class TermBloomFilter {
     const header = Buffer.alloc(HEADER_BYTES)
     if (this.bits.length === 0) return [header]
     header.writeUInt32BE(crc32(this.bits, seed))
-    header.writeUInt32BE(this.bits.length, LENGTH_AT)
+    header.writeUInt32BE(this.bits.length, LENGTH_OFFSET)
     return [header, this.bits]
   }
 }

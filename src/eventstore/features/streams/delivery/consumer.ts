@@ -24,7 +24,7 @@ interface JoinedStream {
 
 /** A lease that expired before its client released it. `timer` is set while a possibly stale acknowledgement is being delayed. */
 interface ExpiredLease {
-  readonly overdue: Lease
+  readonly lease: Lease
   timer?: Timer
 }
 
@@ -110,10 +110,10 @@ export class Consumer implements LeaseHolder {
   }
 
   /** Records that the client did not release a lease in time. */
-  leaseExpired(overdue: Lease): void {
-    if (overdue.acknowledgedToken === overdue.sentToken) return
-    this.#forgetExpiredLease(overdue.segment)
-    this.#expiredLeases.set(overdue.segment, { overdue })
+  leaseExpired(lease: Lease): void {
+    if (lease.acknowledgedToken === lease.sentToken) return
+    this.#forgetExpiredLease(lease.segment)
+    this.#expiredLeases.set(lease.segment, { lease })
   }
 
   #accept(lease: Lease, position: number): void {
@@ -131,7 +131,7 @@ export class Consumer implements LeaseHolder {
   #delayIfAmbiguous(lease: Lease, position: number): boolean {
     const expired = this.#expiredLeases.get(lease.segment)
     if (expired === undefined) return false
-    const { generation, acknowledgedToken, sentToken } = expired.overdue
+    const { generation, acknowledgedToken, sentToken } = expired.lease
     if (generation === lease.generation || position <= acknowledgedToken || position > sentToken) return false
     expired.timer?.cancel()
     expired.timer = this.delivery.clock.after(AMBIGUOUS_ACK_DELAY_MS, () => {

@@ -1,6 +1,6 @@
 import type { ApiServices, LeaderTask } from '../../../core/feature.js'
 import type { LiveState } from '../../../core/state/replaceable-state.js'
-import { notServedError, unknownStreamError } from '../stream-errors.js'
+import { streamsNoLongerServedError, unknownStreamError } from '../stream-errors.js'
 import type { StreamOptions } from '../stream-options.js'
 import type { StreamChange, StreamState } from '../stream-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
@@ -70,7 +70,8 @@ export class DeliveryManager implements StreamDeliveryDeps {
 
   #start(id: string): StreamDelivery {
     const { store } = this
-    if (this.#leadership === undefined || store.streamsEnded.aborted) throw notServedError(store.name)
+    if (this.#leadership === undefined || store.streamsEnded.aborted)
+      throw streamsNoLongerServedError(store.name)
     const record = this.state.current.records.get(id)
     if (record === undefined) throw unknownStreamError(store.name, id)
     // Treat the previous leader's clients as having disconnected when this node became the leader.
@@ -83,6 +84,6 @@ export class DeliveryManager implements StreamDeliveryDeps {
   }
 
   readonly #endAll = (): void => {
-    for (const delivery of this.#byId.values()) delivery.end(notServedError(this.store.name))
+    for (const delivery of this.#byId.values()) delivery.end(streamsNoLongerServedError(this.store.name))
   }
 }

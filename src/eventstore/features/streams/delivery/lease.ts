@@ -42,7 +42,7 @@ export class Lease {
   }
 
   /** All of the segment's events up to and including this token have been processed. */
-  get passedToken(): number {
+  get processedToken(): number {
     return this.acknowledgedToken < this.sentToken ? this.acknowledgedToken : this.nextToken - 1
   }
 

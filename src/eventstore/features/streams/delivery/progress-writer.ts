@@ -40,7 +40,7 @@ export class ProgressWriter {
     this.#nextWrite = new DelayedTask(clock, () => void this.#write())
     this.#skippedCheck = new DelayedTask(clock, () => {
       for (const lease of stream.leases.values())
-        if (lease.passedToken > lease.reportedToken) this.report(lease, lease.passedToken)
+        if (lease.processedToken > lease.reportedToken) this.report(lease, lease.processedToken)
     })
   }
 

@@ -1,0 +1,93 @@
+import type { Duplex } from 'node:stream'
+import { counter, gauge, type Measurement, type Timer } from '../../../src/kernel/index.js'
+import {
+  BufferPool,
+  DEFAULT_LIMITS,
+  type GrpcCall,
+  Http2Counters,
+  MemoryBudget
+} from '../../../src/wire/http2/index.js'
+import { GrpcStatus } from '../../../src/wire/index.js'
+import type { Transport, TransportOptions } from '../transport.js'
+import { FlushScheduler } from './flush-scheduler.js'
+import { SocketConnection, type SocketOptions } from './socket-connection.js'
+import { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
+
+/** Interval at which deadlines and keepalive are checked. */
+const TICK_MS = 100
+
+/** The built-in transport, which serves sockets with the HTTP/2 and gRPC implementation in src/wire/http2. */
+export class BuiltInTransport implements Transport {
+  readonly #connections = new Set<SocketConnection>()
+  readonly #counters = new Http2Counters()
+  readonly #memory = new MemoryBudget()
+  readonly #options: SocketOptions
+  #ticks: Timer | undefined
+
+  constructor(private readonly options: TransportOptions) {
+    const { clock, keepAliveMs, keepAliveTimeoutMs, sessionCheckMs, streamBufferBytes } = options
+    this.#options = {
+      ...options,
+      limits: { ...DEFAULT_LIMITS, streamBufferBytes },
+      counters: this.#counters,
+      memory: this.#memory,
+      buffers: new BufferPool(),
+      flushScheduler: new FlushScheduler(),
+      throttle: new UnauthenticatedThrottle(),
+      nowMs: () => clock.monotonicMs(),
+      // A client that never sends a preface gets the same timeout as a client that stops responding to keepalive pings.
+      prefaceTimeoutMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
+      onCall: (call, path) => this.#serve(call, path)
+    }
+  }
+
+  accept(socket: Duplex): void {
+    const connection = new SocketConnection(socket, this.#options)
+    this.#connections.add(connection)
+    this.#ticks ??= this.options.clock.every(TICK_MS, () => this.#tick())
+    socket.once('close', () => {
+      this.#connections.delete(connection)
+      if (this.#connections.size === 0) this.#stopTicks()
+    })
+  }
+
+  drain(): void {
+    for (const connection of this.#connections) connection.drain()
+  }
+
+  destroy(): void {
+    this.#stopTicks()
+  }
+
+  *measurements(): Iterable<Measurement> {
+    const { ended, refused } = this.#counters
+    for (const [reason, count] of Object.entries(ended))
+      yield counter('grpc.server.connections.ended', 'Connections closed by the server', count, { reason })
+    for (const [reason, count] of Object.entries(refused))
+      yield counter('grpc.server.calls.refused', 'Calls rejected before they started', count, {
+        reason
+      })
+    yield gauge(
+      'grpc.server.connections.slowed',
+      'Unauthenticated connections that are currently throttled',
+      this.#options.throttle.waiting.size
+    )
+    yield gauge('grpc.server.calls.memory', 'Memory used by open calls', this.#memory.bytes, {}, 'bytes')
+  }
+
+  #serve(call: GrpcCall, path: string): void {
+    if (!this.options.serve(path, call)) call.finish(GrpcStatus.UNIMPLEMENTED, `Unknown method ${path}`)
+  }
+
+  #tick(): void {
+    const nowMs = this.options.clock.monotonicMs()
+    for (const connection of this.#connections) connection.tick(nowMs)
+    this.#memory.tick(nowMs)
+    this.#options.throttle.tick()
+  }
+
+  #stopTicks(): void {
+    this.#ticks?.cancel()
+    this.#ticks = undefined
+  }
+}

@@ -1,0 +1,122 @@
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Logger } from '../../../src/kernel/index.js'
+import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
+import type { FlushScheduler } from './flush-scheduler.js'
+import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
+
+export interface SocketOptions extends GrpcOptions {
+  readonly log: Logger
+  readonly flushScheduler: FlushScheduler
+  readonly throttle: UnauthenticatedThrottle
+  readonly isUnauthenticated: (peer: string) => boolean
+}
+
+/** How long a client has to close its side after the server has ended the connection. */
+const CLOSING_MS = 1000
+/** Unauthenticated input is processed in slices of this size. The first slice is never throttled, so that a client can authenticate. */
+const SLICE_BYTES = 2048
+/** If processing a chunk takes longer than this, yield to the event loop. Otherwise Node.js reads up to 2 MiB from one socket at once. */
+const READ_MS_MAX = 10
+
+/** Binds a `GrpcConnection` to its TCP or TLS socket. */
+export class SocketConnection implements ByteSink {
+  readonly #grpc: GrpcConnection
+  readonly #sent = () => this.#grpc.http2.onWriteComplete()
+  #endedMs: number | undefined
+  #unauthenticatedBytes = 0
+  /** Resumes processing the input that was held back by the throttle. */
+  #resumeReading = () => {}
+
+  constructor(
+    private readonly socket: Duplex,
+    private readonly options: SocketOptions
+  ) {
+    const { remoteAddress, remotePort } = socket as Partial<Socket>
+    this.#grpc = new GrpcConnection(this, `${remoteAddress}:${remotePort}`, options)
+    socket.on('data', (chunk: Buffer) => this.#read(chunk))
+    socket.on('error', () => {})
+    socket.on('close', () => {
+      options.throttle.waiting.delete(this.#resumeReading)
+      this.#grpc.http2.onSocketClosed()
+    })
+  }
+
+  schedule(): void {
+    this.options.flushScheduler.add(this)
+  }
+
+  /** Sends the frames buffered during this event loop iteration. */
+  flush(): void {
+    this.#grpc.http2.flush()
+  }
+
+  write(bytes: Buffer): void {
+    this.socket.write(bytes, this.#sent)
+  }
+
+  end(): void {
+    this.socket.end()
+  }
+
+  drain(): void {
+    this.#grpc.http2.drain()
+  }
+
+  tick(nowMs: number): void {
+    this.#grpc.tick(nowMs)
+    if (!this.#grpc.http2.isClosed) return
+    this.#endedMs ??= nowMs
+    if (nowMs - this.#endedMs > CLOSING_MS) this.socket.destroy()
+  }
+
+  #read(chunk: Buffer): void {
+    if (this.options.isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
+    else if (this.#receive(chunk) > READ_MS_MAX) {
+      this.socket.pause()
+      setImmediate(() => this.socket.resume())
+    }
+  }
+
+  #readUnauthenticated(chunk: Buffer): void {
+    const { throttle, isUnauthenticated } = this.options
+    let rest = chunk
+    while (rest.length > 0 && isUnauthenticated(this.#grpc.peer)) {
+      if (throttle.isExhausted && this.#unauthenticatedBytes >= SLICE_BYTES) {
+        this.#waitForThrottle(rest)
+        return
+      }
+      const slice = rest.subarray(0, SLICE_BYTES)
+      rest = rest.subarray(slice.length)
+      this.#unauthenticatedBytes += slice.length
+      throttle.spend(this.#receive(slice))
+    }
+    if (rest.length > 0) this.#receive(rest)
+  }
+
+  #waitForThrottle(rest: Buffer): void {
+    this.socket.pause()
+    this.#resumeReading = () => {
+      // It is safe to resume first. The socket emits no data until this function returns, and `#readUnauthenticated` can pause it again.
+      this.socket.resume()
+      this.#readUnauthenticated(rest)
+    }
+    this.options.throttle.waiting.add(this.#resumeReading)
+  }
+
+  /** Processes a chunk and returns the elapsed time in milliseconds. */
+  #receive(chunk: Buffer): number {
+    const startMs = this.options.nowMs()
+    try {
+      this.#grpc.http2.receive(chunk)
+    } catch (error) {
+      // Contain a bug in the protocol code to this one connection.
+      this.options.log.error(
+        { err: error },
+        'unexpected error while reading from a client; closing the connection'
+      )
+      this.socket.destroy()
+    }
+    return this.options.nowMs() - startMs
+  }
+}

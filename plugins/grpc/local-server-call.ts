@@ -1,0 +1,123 @@
+import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
+import type {
+  GrpcMethod,
+  LocalCaller,
+  StreamCall,
+  StreamListener,
+  UnaryCall
+} from '../../src/wire/grpc/index.js'
+import type { CallRights } from '../../src/wire/index.js'
+
+const UNSENT_BYTES_MAX = 64 * 1024
+
+/** An in-process call, as its service sees it. */
+export class LocalServerCall implements StreamCall, UnaryCall {
+  readonly path: string
+  readonly context: string
+  readonly rights: CallRights
+  readonly peer: string
+  readonly metadata = { get: () => undefined }
+  cancelled = false
+  unsentBytes = 0
+  readonly #unsent: Buffer[] = []
+  #listener: Pick<StreamListener, 'onCancel' | 'onDrain'> | undefined
+  #failure: { readonly error: unknown } | undefined
+  #isEnded = false
+  #isFull = false
+  #wake = () => {}
+
+  constructor(
+    private readonly method: GrpcMethod,
+    private readonly caller: LocalCaller
+  ) {
+    this.path = method.path
+    this.context = caller.context
+    this.rights = caller.rights
+    this.peer = caller.from
+  }
+
+  /** Runs the call and yields its responses. See `LocalCalls.call`. */
+  async *run(requests: readonly Buffer[]): AsyncGenerator<Buffer> {
+    const { signal } = this.caller
+    if (signal.aborted) return
+    signal.addEventListener('abort', this.#cancel)
+    try {
+      this.#send(requests)
+      while (!signal.aborted) {
+        const response = this.#unsent.shift()
+        if (response !== undefined) {
+          this.unsentBytes -= response.length
+          yield response
+        } else if (this.#failure !== undefined) throw this.#failure.error
+        else if (this.#isEnded) return
+        else await this.#nextResponse()
+      }
+    } finally {
+      signal.removeEventListener('abort', this.#cancel)
+      this.#cancel()
+    }
+  }
+
+  write(message: Buffer): boolean {
+    if (this.#isEnded) return false
+    this.#unsent.push(message)
+    this.unsentBytes += message.length
+    this.#isFull ||= this.unsentBytes >= UNSENT_BYTES_MAX
+    this.#wake()
+    return !this.#isFull
+  }
+
+  reply(message: Buffer): void {
+    this.write(message)
+    this.end()
+  }
+
+  end(): void {
+    this.#isEnded = true
+    this.#wake()
+  }
+
+  fail(error: unknown): void {
+    if (!this.#isEnded) this.#failure = { error }
+    this.end()
+  }
+
+  onCancel(listener: () => void): void {
+    this.#listener = { onCancel: listener }
+  }
+
+  /** Does nothing, because all requests are already in memory. */
+  pause(): void {}
+
+  resume(): void {}
+
+  #send(requests: readonly Buffer[]): void {
+    const { method } = this
+    if (method.kind === 'unary') {
+      method.handle(requests[0] ?? Buffer.alloc(0), this)
+      return
+    }
+    const listener = method.open(this)
+    this.#listener = listener
+    for (const request of requests) if (!this.#isEnded) listener.onMessage(request)
+    if (!this.#isEnded && method.kind !== 'bidiStream') listener.onHalfClose()
+  }
+
+  async #nextResponse(): Promise<void> {
+    if (!this.#isFull)
+      return new Promise(resolve => {
+        this.#wake = resolve
+      })
+    // Yield to the event loop. Otherwise, a service that always has data and a consumer that never waits would starve other tasks.
+    await yieldToEventLoop(systemClock)
+    this.#isFull = false
+    if (!this.#isEnded) this.#listener?.onDrain?.()
+  }
+
+  readonly #cancel = (): void => {
+    if (this.#isEnded) return
+    this.cancelled = true
+    this.end()
+    this.#listener?.onCancel()
+  }
+}

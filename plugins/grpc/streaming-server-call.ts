@@ -1,0 +1,88 @@
+import type { StreamCall, StreamListener, StreamMethod } from '../../src/wire/grpc/index.js'
+import type { TransportCall } from '../../src/wire/http2/index.js'
+import { GrpcStatus } from '../../src/wire/index.js'
+import type { MethodCounters } from './method-table.js'
+import { messageCountError, ServerCallBase, type ServerCallOptions } from './server-call-base.js'
+
+/** A client-streaming, server-streaming or bidirectional call. */
+export class StreamingServerCall extends ServerCallBase implements StreamCall {
+  readonly #method: StreamMethod
+  #listener: StreamListener | undefined
+  #received = 0
+
+  constructor(
+    call: TransportCall,
+    method: StreamMethod,
+    counters: MethodCounters,
+    options: ServerCallOptions
+  ) {
+    super(call, method, counters, options)
+    this.#method = method
+  }
+
+  protected override onAdmitted(): void {
+    this.#listener = this.#method.open(this)
+  }
+
+  onMessage(message: Buffer): void {
+    this.counters.messagesReceived++
+    this.counters.bytesReceived += message.length
+    this.#received++
+    if (this.#received > 1 && this.#method.kind === 'serverStream') {
+      this.abort(messageCountError('more than one'))
+      return
+    }
+    try {
+      this.#listener?.onMessage(message)
+    } catch (error) {
+      this.abort(error)
+    }
+  }
+
+  onEnd(): void {
+    if (this.isEnded || this.cancelled) return
+    if (this.#received === 0 && this.#method.kind === 'serverStream') this.abort(messageCountError('none'))
+    else this.guarded(() => this.#listener?.onHalfClose())
+  }
+
+  onDrain(): void {
+    if (!this.isEnded && !this.cancelled) this.guarded(() => this.#listener?.onDrain?.())
+  }
+
+  write(message: Buffer): boolean {
+    if (this.isEnded || this.cancelled) return true
+    this.counters.messagesSent++
+    this.counters.bytesSent += message.length
+    return this.call.write(message)
+  }
+
+  get unsentBytes(): number | undefined {
+    return this.call.unsentBytes
+  }
+
+  occupy(bytes: number): void {
+    this.call.occupy?.(bytes)
+  }
+
+  end(): void {
+    this.finish(GrpcStatus.OK, 'OK')
+  }
+
+  pause(): void {
+    this.isPaused = true
+    this.call.pause()
+  }
+
+  resume(): void {
+    this.isPaused = false
+    // Do not resume during `open`. Messages may have been buffered during authentication, and there is no listener for them yet.
+    if (this.#listener !== undefined) this.call.resume()
+    else queueMicrotask(() => this.isPaused || this.call.resume())
+  }
+
+  protected override release(): boolean {
+    this.#listener?.onCancel()
+    this.#listener = undefined
+    return false
+  }
+}

@@ -1,0 +1,107 @@
+import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js'
+import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
+import { GrpcStatus, ServerError } from '../../wire/index.js'
+import { storesEvents } from '../metadata/records.js'
+import { READ_BYTES_MAX, ReplicaRpc } from './replica-rpc.js'
+import type { ContextKey } from './replica-view.js'
+import type { RetentionOptions } from './retention-options.js'
+
+const RETRY_MS = 250
+const READS_MAX = 32
+
+/**
+ * Reads offloaded segments from the members that hold them. Falls back to preserved or quarantined files on any node. A read retries until
+ * a source is available, so that clients do not notice a node restart.
+ */
+export class RemoteSegmentReader {
+  readonly stats = { bytes: 0, active: 0, failures: 0 }
+  readonly #slots = new Semaphore(READS_MAX)
+
+  constructor(private readonly options: RetentionOptions) {}
+
+  /** Fills the target buffer. Rejects with AXONIQ-7000 if no source responds within `myelin.event.secondary-timeout`. */
+  async read(context: ContextKey, read: OffloadedRead): Promise<void> {
+    this.stats.active++
+    try {
+      for (let at = 0; at < read.target.length; at += READ_BYTES_MAX) {
+        const target = read.target.subarray(at, at + READ_BYTES_MAX)
+        await this.#readChunk(context, { ...read, target, position: read.position + at })
+        this.stats.bytes += target.length
+      }
+    } finally {
+      this.stats.active--
+    }
+  }
+
+  /** Returns each reachable member's summary of a segment, newest version first. Versions differ while a transformation is running. */
+  async findSummaries(
+    { name, group }: ContextKey,
+    segment: number,
+    nextToken?: number,
+    versionMin?: number
+  ): Promise<SegmentSummary[]> {
+    const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
+    const responses = await Promise.all(
+      nodes.map(node =>
+        this.options.rpc
+          .call(node, ReplicaRpc.summary, { name, group, segment, nextToken, versionMin })
+          .catch(() => null)
+      )
+    )
+    return responses
+      .filter(summary => summary !== null)
+      .filter(summary => summary.nextToken === (nextToken ?? summary.nextToken))
+      .sort((a, b) => (b.version ?? 0) - (a.version ?? 0))
+  }
+
+  async #readChunk(
+    { name, group }: ContextKey,
+    { summary, target, position, firstReplica, signal }: OffloadedRead
+  ): Promise<void> {
+    const { clock, connected, node: self, eventStore } = this.options
+    const { secondaryTimeoutMs = defaultNumber('myelin.event.secondary-timeout') } = this.options
+    const call = { name, group, summary, position, length: target.length }
+    const deadlineMs = clock.monotonicMs() + secondaryTimeoutMs
+    const reasons = new Map<string, string>()
+    let isStubChecked = false
+    do {
+      const members = this.#candidates(group)
+      const rotated = members.map((_, i) => members[(firstReplica + i) % members.length]!)
+      for (const node of new Set([...rotated, self, ...connected()])) {
+        try {
+          if (node !== self && !connected().includes(node)) throw new Error('it is not connected')
+          const bytes = await this.#slots.run(() =>
+            node === self
+              ? eventStore.spare.read(name, summary, position, target.length)
+              : this.options.rpc.call(node, ReplicaRpc.read, call)
+          )
+          if (bytes?.copy(target) === target.length) return
+        } catch (error) {
+          if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
+        }
+      }
+      // Do not await the stub check. It waits for any running fetch, and this read may be part of that fetch, which would deadlock. If the
+      // check replaces the stub, `signal` aborts this read.
+      if (!isStubChecked) void eventStore.integrity.checkStub({ name, group }, summary.segment)
+      isStubChecked = true
+      await sleep(clock, RETRY_MS)
+      signal.throwIfAborted()
+    } while (clock.monotonicMs() < deadlineMs)
+    this.stats.failures++
+    throw new ServerError(
+      'AXONIQ-7000',
+      `Events ${summary.segment} to ${summary.nextToken - 1} of context ${name} were offloaded from this node, and no other member can serve them (${[...reasons.values()].join('; ') || 'there are no other members'}). Start a SECONDARY of the context, or see docs/how-to/set-up-tiered-storage.md`,
+      { status: GrpcStatus.UNAVAILABLE }
+    )
+  }
+
+  /** Returns the other replicas in order of preference: secondaries and then backups, which retain all events, and finally primaries. */
+  #candidates(group: number): string[] {
+    const { members = [], self } = this.options.consensus.membershipOf(group) ?? {}
+    const rank = (role: string) => (role === 'SECONDARY' ? 0 : role === 'PRIMARY' ? 2 : 1)
+    return members
+      .filter(({ id, role }) => id !== self && storesEvents(role))
+      .sort((a, b) => rank(a.role) - rank(b.role))
+      .map(({ node }) => node)
+  }
+}

@@ -1,0 +1,153 @@
+import { readAggregateKey, ServerError } from '../../../wire/index.js'
+import { checkTransactionSize } from '../../core/append/append-limits.js'
+import { encodePositioned } from '../../core/append/stored-event.js'
+import type { TransactionScan } from '../../core/append/transaction-scan.js'
+import type { ApiServices, AppendResult } from '../../core/feature.js'
+import type { TimeSlicer } from '../../core/read/time-slicer.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import { throwIfServerError } from '../../core/storage-error.js'
+import {
+  type Condition,
+  type ConditionCheckProgress,
+  encodeAnyTagCondition,
+  readSelection
+} from '../../core/tags/criteria.js'
+import { AGGREGATE_KEY } from '../../core/tags/terms.js'
+import type { AggregateState } from './aggregate-state.js'
+import { invalidSequenceError } from './sequence-reserver.js'
+import { distinctTypes, TaggedAggregate } from './tagged-aggregate.js'
+
+/** The conditional append that the DCB feature provides. */
+export interface ConditionalAppender {
+  /** Stores the events, or returns the token of a conflicting event. The caller has already checked the condition up to `since`. */
+  append(
+    request: { condition: Condition | undefined; events: Buffer[] },
+    slicer: TimeSlicer,
+    since: ConditionCheckProgress
+  ): Promise<AppendResult | { readonly conflict: number }>
+  readonly conflicts: { record(token: number, marker: number): void }
+}
+
+interface DcbAggregateAppendDeps {
+  readonly store: Pick<ApiServices, 'limits' | 'caughtUp'>
+  readonly state: LiveState<AggregateState>
+  readonly appends: ConditionalAppender
+}
+
+interface CheckPassed {
+  readonly checked: ConditionCheckProgress
+  readonly condition: Condition | undefined
+}
+
+interface CheckFailed {
+  readonly refusal: ServerError
+  readonly conflict?: { readonly token: number; readonly marker: number }
+}
+
+/**
+ * Executes one EventStore.AppendEvent call in a DCB context, using optimistic concurrency control. The append fails if an aggregate's first
+ * new sequence number is not higher than all its existing ones. This class first checks each aggregate up to the current head. It then
+ * appends with a single condition, which fails if any of the aggregates has received an event since that check.
+ */
+export class DcbAggregateAppend {
+  /** The aggregate types that the transaction declares, by aggregate id. */
+  readonly #types = new Map<string, Buffer[]>()
+
+  constructor(
+    private readonly deps: DcbAggregateAppendDeps,
+    private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
+    private readonly slicer: TimeSlicer
+  ) {
+    const { events, scan } = transaction
+    for (const id of scan.ranges.keys()) this.#types.set(id, [])
+    scan.aggregateIds.forEach((id, i) => {
+      if (id !== undefined) this.#types.get(id)!.push(readAggregateKey(events[i]!)!.type)
+    })
+  }
+
+  /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
+  async run(): Promise<number> {
+    const { store, appends } = this.deps
+    const { events } = this.transaction
+    const { checked, condition } = await this.#check()
+    const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
+    throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
+    const request = { condition, events: events.map(encodePositioned) }
+    const outcome = await appends.append(request, this.slicer, checked)
+    if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
+    // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
+    await this.#check()
+    throw new ServerError(
+      'AXONIQ-2000',
+      `Invalid sequence number: event ${outcome.conflict} was added to the aggregate during the append. Reload the aggregate`
+    )
+  }
+
+  async #check(): Promise<CheckPassed> {
+    const { store, appends } = this.deps
+    let outcome = await this.deps.state.read(state => this.#checkAll(state))
+    if ('refusal' in outcome) {
+      // A new leader may not yet have applied the events that the client read from another node.
+      await store.caughtUp()
+      outcome = await this.deps.state.read(state => this.#checkAll(state))
+    }
+    if (!('refusal' in outcome)) return outcome
+    if (outcome.conflict) appends.conflicts.record(outcome.conflict.token, outcome.conflict.marker)
+    throw outcome.refusal
+  }
+
+  async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
+    const checked = state.deps.dcb.now
+    const tags: { key: Buffer; value: Buffer }[] = []
+    let from = checked.head
+    for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
+      const aggregate = new TaggedAggregate(state, aggregateId, this.slicer)
+      const declared = first === 0 ? [] : await aggregate.declaredTypes()
+      const types = distinctTypes([...declared, ...this.#types.get(aggregateId)!])
+      const failure =
+        (await checkSequence(aggregate, types, first)) ??
+        (first > 0 && declared.length === 0 ? await checkType(aggregate, types, first) : undefined)
+      if (failure !== undefined) return failure
+      for (const key of [AGGREGATE_KEY, ...types]) tags.push({ key, value: aggregate.id })
+      from = Math.min(from, Math.max(first, aggregate.start))
+    }
+    if (tags.length === 0) return { checked, condition: undefined }
+    const bytes = encodeAnyTagCondition(from, tags)
+    return { checked, condition: { ...readSelection(bytes), bytes } }
+  }
+}
+
+async function checkSequence(
+  aggregate: TaggedAggregate,
+  types: readonly Buffer[],
+  first: number
+): Promise<CheckFailed | undefined> {
+  const { start, head, id } = aggregate
+  const refusal = (highest: number) =>
+    invalidSequenceError({ aggregateId: id.toString(), expected: highest + 1, actual: first })
+  // Reject a sequence number beyond the head, because two appends with that number could both pass the check. Always allow 1, because Axon
+  // Framework 5.0.0 starts at 1 even in an empty context (AxonFramework#4437).
+  if (first > Math.max(1, head)) return { refusal: refusal(await aggregate.highestSequence()) }
+  const token = await aggregate.lastToken(types, first)
+  if (token !== undefined) return { refusal: refusal(token), conflict: { token, marker: first } }
+  const highest = first < start ? await aggregate.highestClassicSequence() : -1
+  return first > highest ? undefined : { refusal: refusal(highest) }
+}
+
+/**
+ * Validates the type when an append declares an aggregate's type for the first time. From then on, only tags with the type as their key
+ * identify the aggregate. If the existing events are tagged only with other keys, they would silently disappear from the aggregate.
+ */
+async function checkType(
+  aggregate: TaggedAggregate,
+  types: readonly Buffer[],
+  first: number
+): Promise<CheckFailed | undefined> {
+  const { start, head, id } = aggregate
+  if ((await aggregate.hasTagged(types, start, head)) || !(await aggregate.has(first - 1))) return undefined
+  const [key] = await aggregate.types()
+  // Retention has deleted the events that the client read.
+  if (key === undefined) return undefined
+  const message = `The events of aggregate ${id} have the tag ${key}=${id}, but this append declares the type ${types[0]}. The aggregate type must match the tag key`
+  return { refusal: new ServerError('AXONIQ-2000', message) }
+}

@@ -1,0 +1,108 @@
+import { KernelError } from '../kernel-error.js'
+import type { Plugin } from '../plugin.js'
+import { serviceName, type Token, tokenName } from '../token.js'
+
+export interface ProviderSelection {
+  /** The plugins that will run, in their original order. */
+  readonly plugins: readonly Plugin[]
+  /** The selected provider of each service. */
+  readonly providers: ReadonlyMap<Token<unknown>, Plugin>
+  /** Plugins that were loaded but will not run, because other plugins provide their services. */
+  readonly replaced: readonly Plugin[]
+}
+
+/**
+ * Selects a provider for each service. If several plugins provide it, `myelin.services.<service>` must name one, or this throws. The other
+ * candidates do not run, unless they also provide a different service that some plugin needs.
+ */
+export function selectServiceProviders(
+  plugins: readonly Plugin[],
+  named: ReadonlyMap<string, string>
+): ProviderSelection {
+  const candidates = candidatesByToken(plugins)
+  checkNames(named, candidates)
+  const providers = new Map<Token<unknown>, Plugin>()
+  const unselected = new Set<Plugin>()
+  for (const [token, several] of candidates) {
+    const chosen = choose(token, several, named)
+    providers.set(token, chosen)
+    for (const other of several) if (other !== chosen) unselected.add(other)
+  }
+  const replaced = findUnneeded(plugins, providers, unselected)
+  for (const [token, provider] of providers) if (replaced.has(provider)) providers.delete(token)
+  return { plugins: plugins.filter(plugin => !replaced.has(plugin)), providers, replaced: [...replaced] }
+}
+
+function candidatesByToken(plugins: readonly Plugin[]): Map<Token<unknown>, Plugin[]> {
+  const candidates = new Map<Token<unknown>, Plugin[]>()
+  for (const plugin of plugins) {
+    for (const token of new Set(plugin.provides))
+      candidates.set(token, [...(candidates.get(token) ?? []), plugin])
+  }
+  return candidates
+}
+
+function choose(
+  token: Token<unknown>,
+  candidates: readonly Plugin[],
+  named: ReadonlyMap<string, string>
+): Plugin {
+  const name = [...named].find(([service]) => namesService(service, token))?.[1]
+  const chosen = candidates.find(plugin => plugin.name === name)
+  if (chosen !== undefined) return chosen
+  if (candidates.length === 1) return candidates[0]!
+  throw new KernelError('KERNEL_SERVICE_AMBIGUOUS', {
+    service: serviceName(token),
+    plugins: namesOf(candidates),
+    first: candidates[0]!.name
+  })
+}
+
+/** Rejects a `myelin.services.*` property whose value is not a provider of that service, so that a typo does not go unnoticed. */
+function checkNames(
+  named: ReadonlyMap<string, string>,
+  candidates: ReadonlyMap<Token<unknown>, readonly Plugin[]>
+): void {
+  for (const [service, plugin] of named) {
+    const providers = [...candidates]
+      .filter(([token]) => namesService(service, token))
+      .flatMap(([, several]) => several)
+    if (providers.some(({ name }) => name === plugin)) continue
+    throw new KernelError('KERNEL_SERVICE_CHOICE', {
+      service,
+      plugin,
+      plugins: namesOf(providers) || 'no loaded plugin'
+    })
+  }
+}
+
+/** Matches a short name (`KeyValueStore`) or a full name (`storage/KeyValueStore@1`). Ignores case to support environment variables. */
+function namesService(written: string, token: Token<unknown>): boolean {
+  const name = written.toLowerCase()
+  return name === serviceName(token).toLowerCase() || name === tokenName(token).toLowerCase()
+}
+
+/** Returns the unselected providers that no other plugin needs. Repeats until stable: removing one may make its dependencies unneeded. */
+function findUnneeded(
+  plugins: readonly Plugin[],
+  providers: ReadonlyMap<Token<unknown>, Plugin>,
+  unselected: ReadonlySet<Plugin>
+): Set<Plugin> {
+  const out = new Set<Plugin>()
+  const isNeeded = (candidate: Plugin) => {
+    const remaining = plugins.filter(plugin => plugin !== candidate && !out.has(plugin))
+    const needed = new Set(
+      remaining.flatMap(({ requires = [], optional = [] }) => [...requires, ...optional])
+    )
+    return (candidate.provides ?? []).some(token => providers.get(token) === candidate && needed.has(token))
+  }
+  for (let next: Plugin | undefined; ; ) {
+    next = [...unselected].find(candidate => !out.has(candidate) && !isNeeded(candidate))
+    if (next === undefined) return out
+    out.add(next)
+  }
+}
+
+function namesOf(plugins: readonly Plugin[]): string {
+  return plugins.map(({ name }) => name).join(' and ')
+}

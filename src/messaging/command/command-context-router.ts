@@ -1,0 +1,237 @@
+import { retainableSlice } from '../../wire/http2/index.js'
+import { scanCommand, scanRequestMetaData, scanResponse } from '../../wire/index.js'
+import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { PermitQueue } from '../flow/permit-queue.js'
+import { encodeErrorResponse, type MessageFailure, queueFull } from '../handlers/error-response.js'
+import type { HandlerRegistration } from '../handlers/handler.js'
+import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { PerContextRouter } from '../handlers/per-context-router.js'
+import type { RouterState } from '../handlers/router-state.js'
+import { CommandHandlerStream } from './command-handler-stream.js'
+import { CommandRoutes } from './command-routes.js'
+import {
+  type CommandCaller,
+  type CommandHandler,
+  type CommandReply,
+  PendingCommand,
+  type RemoteCommandCaller
+} from './pending-command.js'
+
+/** Routes the commands of one context, and tracks each command from its arrival until its response. */
+export class CommandContextRouter extends PerContextRouter<CommandHandler, CommandHandlerStream> {
+  /** The commands in progress by message id, in arrival order. */
+  readonly pending = new Map<string, PendingCommand>()
+  readonly routes: CommandRoutes
+  readonly awaited: HandlerWaitQueue<PendingCommand>
+
+  constructor(
+    name: string,
+    readonly shared: RouterState
+  ) {
+    super(name)
+    this.routes = new CommandRoutes(name, shared.clients)
+    this.awaited = new HandlerWaitQueue(shared.clock, (pending, isLate) => {
+      if (isLate) this.#failUnhandled(pending)
+      else this.#route(pending)
+    })
+  }
+
+  /** Routes a command from a local client; see `CommandRouter.dispatch`. */
+  dispatch(command: Buffer, reply: CommandReply): PendingCommand | undefined {
+    const pending = this.#receive(command, reply)
+    this.shared.admission.checkMessage(this.name, pending.head.clientId, () => scanRequestMetaData(command))
+    this.shared.stats.received(this.name)
+    return this.#admit(pending) && this.#route(pending) ? pending : undefined
+  }
+
+  /** Queues a command for the local handler that another node has selected. Only that node may reroute the command. */
+  accept(handler: CommandHandlerStream, command: Buffer, caller: RemoteCommandCaller): void {
+    const pending = this.#receive(command, caller)
+    if (!handler.handles(pending.head.name)) caller.returned(pending)
+    else if (this.#admit(pending)) this.#offer(pending, handler)
+  }
+
+  /** Drops a command that has not been delivered yet. A delivered command keeps running, but its response is discarded. */
+  abandon(pending: PendingCommand): void {
+    pending.isAbandoned = true
+    if (this.#recall(pending)) this.#remove(pending)
+  }
+
+  /** Forwards a `CommandResponse` to the caller. A response is accepted from any stream, because a reconnecting client has two streams. */
+  responded(from: Pick<CommandHandler, 'streamId'>, response: Buffer): void {
+    const { clock, log, stats } = this.shared
+    const { requestIdentifier, isError } = scanResponse(response)
+    const pending = this.pending.get(requestIdentifier)
+    if (pending === undefined || !pending.isDelivered) {
+      stats.lateResponses++
+      log.debug({ requestIdentifier, clientStreamId: from.streamId }, 'discarded a late command response')
+      return
+    }
+    this.#remove(pending)
+    const { caller, handler, head } = pending
+    if (typeof caller !== 'function') {
+      if (!pending.isAbandoned) caller.responded(response)
+      return
+    }
+    const durationMs = clock.monotonicMs() - pending.receivedAtMs
+    const timer = stats.timers.record(this.name, head.name, head.clientId, handler!.clientId, durationMs)
+    if (isError) stats.handlerErrors++
+    if (isError && timer !== undefined) timer.errors++
+    if (!pending.isAbandoned) caller(response)
+  }
+
+  /** Reroutes a `Command` that `node` has sent back. This happens when the selected handler goes away before receiving the command. */
+  returned(node: string, command: Buffer): void {
+    const pending = this.pending.get(scanCommand(command).messageIdentifier)
+    if (pending === undefined || pending.handler?.node !== node) return
+    pending.command = command
+    pending.isDelivered = false
+    this.#reroute(pending)
+  }
+
+  /** Fails a command for which `node` has reported an error. */
+  failed(node: string, messageId: string, failure: MessageFailure): void {
+    const pending = this.pending.get(messageId)
+    if (pending !== undefined && pending.handler?.node === node) this.#fail(pending, failure)
+  }
+
+  /** Handles the loss of a stream or a peer link: reroutes the queued commands in order, then fails the delivered commands. */
+  closeQueue(queue: PermitQueue<PendingCommand>, reason: string): void {
+    for (const pending of queue.drain()) this.#reroute(pending)
+    for (const pending of [...this.pending.values()].filter(({ handler }) => handler?.queue === queue)) {
+      const message = `The connection to handler ${pending.handler?.clientId} was lost (${reason}). It may or may not have handled ${pending.head.name}.`
+      this.#fail(pending, { code: 'AXONIQ-4001', message })
+    }
+  }
+
+  expire(): void {
+    const { timeoutMs } = this.shared.options
+    const cutoffMs = this.shared.clock.monotonicMs() - timeoutMs
+    for (const pending of this.pending.values()) {
+      if (pending.receivedAtMs > cutoffMs) return
+      this.#recall(pending)
+      const message = `Command ${pending.head.name} timed out: no response from ${pending.handler?.clientId} within ${timeoutMs} ms.`
+      this.#fail(pending, { code: 'AXONIQ-4002', message })
+    }
+  }
+
+  override close(reason: string, error: unknown): void {
+    super.close(reason, error)
+    this.awaited.close()
+  }
+
+  protected createStream(out: OutboundStream): CommandHandlerStream {
+    return new CommandHandlerStream(this, out, this.shared.options.waitingMax)
+  }
+
+  protected addRoute(handler: CommandHandler, registration: HandlerRegistration): void {
+    this.shared.handlers.handlerAdded(registration)
+    this.routes.add(registration.name, handler, registration.loadFactor)
+    this.awaited.handlerRegistered(registration.name)
+  }
+
+  protected rerouteQueued({ queue }: CommandHandler): void {
+    for (const pending of queue.drain()) this.#reroute(pending)
+  }
+
+  protected releaseMessages({ queue }: CommandHandlerStream, reason: string): void {
+    this.closeQueue(queue, reason)
+  }
+
+  #receive(command: Buffer, caller: CommandCaller): PendingCommand {
+    return new PendingCommand(
+      scanCommand(command),
+      command,
+      caller,
+      this.name,
+      this.shared.clock.monotonicMs()
+    )
+  }
+
+  /** Starts tracking a command. Returns false, after sending an error to the caller, if a limit is reached or the id is in use. */
+  #admit(pending: PendingCommand): boolean {
+    const { head, command } = pending
+    const failure = this.shared.checkLimits(head.name, command.length, this.name, this.pending.size)
+    if (failure !== undefined) return this.#sendError(pending, failure)
+    if (this.pending.has(head.messageIdentifier)) {
+      const message = `A command with id ${head.messageIdentifier} is already in progress. Use a unique id for each command.`
+      return this.#sendError(pending, { code: 'AXONIQ-4005', message })
+    }
+    this.pending.set(head.messageIdentifier, pending)
+    this.shared.acquire(pending, command.length)
+    return true
+  }
+
+  /** Selects a handler, or holds the command until an expected handler registers. If neither is possible, fails it and returns false. */
+  #route(pending: PendingCommand): boolean {
+    const { head, command } = pending
+    const handler = this.routes.select(head, command)
+    if (handler !== undefined) return this.#offer(pending, handler)
+    const retired = this.routes.retired(head.name)
+    if (
+      retired !== undefined &&
+      this.shared.admission.isNeeded(head.clientId, () => scanRequestMetaData(command))
+    ) {
+      return this.#offer(pending, retired)
+    }
+    pending.command = retainableSlice(command)
+    return this.awaited.hold(head.name, pending) || this.#failUnhandled(pending)
+  }
+
+  #offer(pending: PendingCommand, handler: CommandHandler): boolean {
+    pending.handler = handler
+    const outcome = handler.queue.offer(pending, pending.head.priority)
+    if (outcome === 'queued') pending.command = retainableSlice(pending.command)
+    return outcome !== 'rejected' || this.#fail(pending, queueFull(pending.head.name, handler))
+  }
+
+  /** Reroutes a command whose handler has gone away. A command that another node forwarded is sent back to that node for rerouting. */
+  #reroute(pending: PendingCommand): void {
+    if (typeof pending.caller !== 'function') {
+      if (this.#remove(pending) && !pending.isAbandoned) pending.caller.returned(pending)
+    } else if (pending.isAbandoned) this.#remove(pending)
+    else {
+      pending.handler = undefined
+      this.shared.stats.rerouted++
+      this.#route(pending)
+    }
+  }
+
+  /** Removes a command from its queue, or tries to cancel it if it has been delivered. Returns true if no response will arrive. */
+  #recall(pending: PendingCommand): boolean {
+    const { handler, isDelivered } = pending
+    if (handler === undefined) return this.awaited.remove(pending)
+    return isDelivered ? handler.cancel(pending) : handler.queue.remove(pending)
+  }
+
+  /** Fails a command that has no handler. Clients do not retry after AXONIQ-4000, so a stopping node responds with AXONIQ-4003. */
+  #failUnhandled(pending: PendingCommand): false {
+    const { name } = pending.head
+    if (!this.shared.admission.isClosed)
+      return this.#fail(pending, { code: 'AXONIQ-4000', message: `No Handler for command: ${name}` })
+    const message = `The node is stopping and has no handler left for ${name}. Send the command to another node.`
+    return this.#fail(pending, { code: 'AXONIQ-4003', message })
+  }
+
+  #fail(pending: PendingCommand, failure: MessageFailure): false {
+    return this.#remove(pending) && this.#sendError(pending, failure)
+  }
+
+  /** Stops tracking a command. Returns false if it was no longer in progress. */
+  #remove(pending: PendingCommand): boolean {
+    const id = pending.head.messageIdentifier
+    if (this.pending.get(id) !== pending) return false
+    this.pending.delete(id)
+    this.shared.release(pending)
+    return true
+  }
+
+  #sendError(pending: PendingCommand, failure: MessageFailure): false {
+    const { caller, head, isAbandoned } = pending
+    if (typeof caller === 'function') {
+      this.shared.stats.failed(failure.code)
+      if (!isAbandoned) caller(encodeErrorResponse(this.shared.randomId(), head.messageIdentifier, failure))
+    } else if (!isAbandoned) caller.failed(pending, failure)
+    return false
+  }
+}

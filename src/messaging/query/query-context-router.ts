@@ -1,0 +1,84 @@
+import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { HandlerRegistration } from '../handlers/handler.js'
+import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { PerContextRouter } from '../handlers/per-context-router.js'
+import { SubscriptionQuery } from '../subscription/subscription-query.js'
+import { Subscriptions } from '../subscription/subscriptions.js'
+import { ActiveQueries } from './active-queries.js'
+import { LowestLatencySelector, RoundRobin } from './handler-selector.js'
+import type { LocalCallerQuery } from './local-caller-query.js'
+import type { QueryHandler } from './query-handler.js'
+import { QueryHandlerStream, type QueryStreamOwner } from './query-handler-stream.js'
+import { QueryRoutes } from './query-routes.js'
+import type { SharedQueryState } from './shared-query-state.js'
+
+/** The query handlers, queries and subscription queries of one context. */
+export class QueryContextRouter
+  extends PerContextRouter<QueryHandler, QueryHandlerStream>
+  implements QueryStreamOwner
+{
+  readonly routes: QueryRoutes
+  readonly active: ActiveQueries
+  readonly subscriptions: Subscriptions
+  /** Queries and initial-result requests that are waiting for a handler to register. */
+  readonly awaited: HandlerWaitQueue<LocalCallerQuery | SubscriptionQuery>
+
+  constructor(
+    name: string,
+    readonly shared: SharedQueryState
+  ) {
+    super(name)
+    const { selector, selectorRequestsMin } = shared.options
+    const createSelector = () =>
+      selector === 'metrics' ? new LowestLatencySelector(selectorRequestsMin) : new RoundRobin()
+    this.routes = new QueryRoutes(name, shared.clients, createSelector)
+    this.awaited = new HandlerWaitQueue(shared.clock, (query, isLate) => {
+      if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
+      else this.active.retry(query, isLate)
+    })
+    this.active = new ActiveQueries(name, this.routes, shared, this.awaited)
+    this.subscriptions = new Subscriptions(name, this.routes, shared, this.awaited)
+  }
+
+  responded(handler: QueryHandler, response: Buffer): void {
+    this.active.respond(handler, response)
+  }
+
+  expire(): void {
+    this.active.expire()
+  }
+
+  override close(reason: string, error: unknown): void {
+    this.subscriptions.terminateAll(error)
+    this.active.terminateAll(error)
+    super.close(reason, error)
+  }
+
+  protected createStream(out: OutboundStream): QueryHandlerStream {
+    return new QueryHandlerStream(this, out, this.shared.options)
+  }
+
+  /** Adds a handler to the routing table, and sends it the active subscription queries that have the registered query name. */
+  protected addRoute(handler: QueryHandler, registration: HandlerRegistration): void {
+    const { name, resultName } = registration
+    if (!this.routes.add(name, resultName, handler)) return
+    this.shared.handlers.handlerAdded(registration)
+    this.subscriptions.replay(handler, name)
+    this.awaited.handlerRegistered(name)
+  }
+
+  protected rerouteQueued({ tasks }: QueryHandler): void {
+    for (const task of [...tasks]) if (task.isWaiting) task.returned()
+  }
+
+  protected releaseMessages(stream: QueryHandlerStream, reason: string): void {
+    stream.queue.drain()
+    const tasks = [...stream.tasks]
+    stream.tasks.clear()
+    for (const task of tasks) {
+      if (task.isWaiting && stream.isMoving) task.returned()
+      else task.handlerLost(reason)
+    }
+    this.subscriptions.handlerClosed(stream, reason)
+  }
+}

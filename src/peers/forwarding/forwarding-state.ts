@@ -1,0 +1,33 @@
+import type { Clock } from '../../kernel/index.js'
+import type { MemoryQuota, RouteResolver } from '../../wire/grpc/index.js'
+import type { NodeCalls } from '../node-calls.js'
+import type { RouteWatcher } from './route-watcher.js'
+import type { ProxiedStreams } from './stream-proxy.js'
+
+export interface ForwardingOptions {
+  readonly routes: RouteResolver
+  readonly calls: NodeCalls
+  readonly clock: Clock
+  /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
+  readonly waitForLeaderMs: number
+  /** Maximum total size of the requests that are buffered for retries. */
+  readonly retryBufferBytesMax?: number
+}
+
+/** State shared by all forwarded calls. */
+export interface ForwardingState extends ForwardingOptions {
+  /** Limits the memory used by forwarded requests. Each request is retained for a possible retry until its response arrives. */
+  readonly retryBuffer: MemoryQuota
+  readonly watcher: RouteWatcher
+  readonly proxied: ProxiedStreams
+  readonly counts: ForwardingCounts
+}
+
+interface ForwardingCounts {
+  /** Calls forwarded to other nodes. */
+  sent: number
+  /** Calls retried, on any node, after an earlier attempt failed. */
+  retried: number
+  /** Calls currently waiting for a node that can serve them. */
+  waiting: number
+}
