@@ -66,7 +66,7 @@ export class FlowControlledStream implements StreamListener {
     if (heldBytes !== undefined && !requests.tryAcquire(this.call.peer, heldBytes))
       throw new ServerError(
         'AXONIQ-1900',
-        `The criteria of open reads already use ${requests.usedBytes} bytes. Close some reads or try again later`
+        `The criteria of the reads in progress already use ${requests.usedBytes} bytes of memory. Cancel some reads or try again later`
       )
     try {
       let outcome: Outcome = 'sent'

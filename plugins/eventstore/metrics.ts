@@ -115,7 +115,7 @@ function* indexes({
   yield counter(`${prefix}.cache.misses`, 'Aggregate reads that queried the state store', stats.cacheMisses)
   yield gauge(
     `${prefix}.known`,
-    'Cached sequence numbers and snapshot presence flags of aggregates',
+    "Cache entries that hold an aggregate's sequence number or whether it has a snapshot",
     known.used
   )
   yield gauge(`${prefix}.filter`, 'Memory used by aggregate Bloom filters', stats.filterBytes, {}, 'bytes')
@@ -146,7 +146,7 @@ function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {
   )
   yield gauge('myelin.event.segments', 'Segment files', stats.segments, tags)
   yield gauge('myelin.event.bytes', 'Total size of the segment files', stats.bytes, tags, 'bytes')
-  const unwritten = 'Applied bytes not yet written to the segment file'
+  const unwritten = 'Bytes of applied events not yet written to the segment file'
   yield gauge('myelin.event.unwritten', unwritten, stats.unwrittenBytes, tags, 'bytes')
   yield gauge(
     'myelin.event.tail',

@@ -26,14 +26,14 @@ export class ReadLimits implements MetricsSource {
     yield gauge('myelin.event.reads.waiting', 'Event reads waiting for a concurrency slot', waiting)
     yield gauge(
       'myelin.dcb.criteria',
-      'Memory used by the criteria of open reads',
+      'Memory used by the criteria of reads in progress',
       this.requests.usedBytes,
       {},
       'bytes'
     )
     yield gauge(
       'myelin.event.blacklists',
-      'Memory used by the payload types that streams exclude',
+      "Memory used by the streams' lists of excluded payload types",
       this.blacklists.usedBytes,
       {},
       'bytes'

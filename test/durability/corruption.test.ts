@@ -55,7 +55,7 @@ t.test(
     let server = await restart(t, node)
     t.match(
       server.output,
-      /restored events .* that the journal had lost.* context=other transactions=1 events=10/
+      /recovered events that were missing from the journal.* context=other transactions=1 events=10/
     )
     await assertServesAll(t, server, NEIGHBOUR)
     await assertServesAll(t, server, AFFECTED)

@@ -41,7 +41,7 @@ t.test('rejects a payload that is truncated, modified or too long', async t => {
 t.test('receives one payload at a time, and accepts the next after an abort', async t => {
   const { transfer, replaced, manifest, bytes } = await setUp()
   const aborted = await transfer.openSink()
-  await t.rejects(transfer.openSink(), { message: /already receiving/ })
+  await t.rejects(transfer.openSink(), { message: /another transfer is in progress/ })
   await aborted.abort()
 
   const sink = await transfer.openSink()

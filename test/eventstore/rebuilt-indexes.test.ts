@@ -86,7 +86,7 @@ t.test(
     t.match(corruptContexts.get('default'), /is corrupt/)
     t.match(integrity.corrupt, [{ isClosed: true, segments: [{ segment: 0 }] }])
     const context = { name: 'default', group: GROUP }
-    await t.rejects(integrity.acceptLoss(context), /The index of event segment 0 of default is also lost/)
+    await t.rejects(integrity.acceptLoss(context), /the index of event segment 0 of default is missing/)
     integrity.peers = () => ({ ...NO_SOURCES, records: [leader.store.state.segments.integrity.source] })
     await integrity.repairNow(context)
     await assertSameContent(t, leader, member, 'after the repair')

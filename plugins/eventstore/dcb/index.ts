@@ -62,19 +62,19 @@ function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   yield gauge('myelin.dcb.streams', 'Open DCB streams', reads.openStreams, tags)
   yield gauge(
     'myelin.dcb.searches.running',
-    'Long-running checks and reads in progress',
+    'Long-running condition checks and reads in progress',
     scheduler.running,
     tags
   )
   yield gauge(
     'myelin.dcb.searches.waiting',
-    'Long-running checks and reads waiting to start',
+    'Long-running condition checks and reads waiting to start',
     scheduler.waiting,
     tags
   )
   yield counter(
     'myelin.dcb.searches.slices',
-    'Time slices used by long-running checks and reads',
+    'Time slices that long-running condition checks and reads have used',
     scheduler.slices,
     tags
   )

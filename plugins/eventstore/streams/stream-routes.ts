@@ -93,7 +93,7 @@ export function streamRoutes(calls: LocalCalls): HttpRoute[] {
       query: Type.Object({
         to: Type.String({
           description:
-            '`tail` for the first event, `head` for the next new event, a token, or a time such as `2026-01-31T12:00:00Z`',
+            '`tail` for the oldest event, `head` for the next event to be appended, a token, or a time such as `2026-01-31T12:00:00Z`',
           examples: ['tail']
         })
       }),

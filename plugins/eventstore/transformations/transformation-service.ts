@@ -46,7 +46,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         stream.fail(
           new ServerError(
             'AXONIQ-0001',
-            "This node is shutting down. Look up the transformation's last sequence and continue from there",
+            "This node is shutting down. Look up the transformation's last sequence number, and resend the requests that follow it",
             { status: GrpcStatus.UNAVAILABLE }
           )
         )

@@ -103,10 +103,7 @@ t.test(
     await scrub(tiered, 'a')
     await repair().repair(CONTEXT, '/monday')
     await fs.remove(backup)
-    await t.rejects(
-      repair().acceptLoss(CONTEXT),
-      /tokens 10-14 were found in \/monday on a.*--forget-folders/
-    )
+    await t.rejects(repair().acceptLoss(CONTEXT), /found tokens 10-14 in \/monday on a.*--forget-folders/)
     await repair().forgetDirectories(CONTEXT)
     t.same(await repair().acceptLoss(CONTEXT), [[10, 20]])
   }
@@ -117,7 +114,7 @@ t.test('no member accepts the loss of events that are in a backup on another mem
   await loseFile(tiered, 'a', 'b')
   for (const name of ['a', 'b']) await scrub(tiered, name)
   await repair().repair(CONTEXT, '/monday')
-  await t.rejects(repair('b').acceptLoss(CONTEXT), /tokens 10-14 were found in \/monday on a/)
+  await t.rejects(repair('b').acceptLoss(CONTEXT), /found tokens 10-14 in \/monday on a/)
   t.same(await repair().acceptLoss(CONTEXT), [[15, 20]])
   t.same(await changed('b'), range(15, 20))
 })

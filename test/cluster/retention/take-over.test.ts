@@ -135,7 +135,7 @@ t.test(
     const primary = await loseState(tiered, 'a')
     await t.rejects(
       takeOver(t, primary),
-      /offloaded the events in .*0\.events to a SECONDARY.*replace that file/
+      /offloaded the events in .*0\.events to a SECONDARY.*replace the stub file of each offloaded segment/
     )
     for (const token of [0, 10, 20])
       await writeFileAndSync(primary, file(token), [secondary.contentOf(file(token))])
@@ -170,7 +170,7 @@ t.test(
     await disk.fs.syncDirectory('/events/other')
     await tiered.admin.createContext({ context: 'other', replicationGroup: CONTEXT })
     await until('the node refuses to open the context', () => eventStore.corruptContexts.has('other'))
-    t.match(eventStore.corruptContexts.get('other'), /move the directory away, and restart the node/)
+    t.match(eventStore.corruptContexts.get('other'), /move the directory elsewhere, and restart the node/)
     t.notMatch(eventStore.corruptContexts.get('other'), /take-over-unknown/)
 
     nodes.crash('p')

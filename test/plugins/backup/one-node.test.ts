@@ -294,7 +294,7 @@ t.test('backups of one node', async t => {
           .on('error', () => {})
           .write(encodeMessage(GetEventsRequest, { ...request, blacklist: [], forceReadFromLeader: false }))
       }
-      await server.waitFor(/is waiting beyond the last event.*ahead of shop/, 30_000)
+      await server.waitFor(/token is beyond the last event.*ahead of shop/, 30_000)
       const { details } = await get<{ details: Record<string, unknown> }>('/actuator/health/localEventStore')
       t.same(details['state.readersBeyondEnd'], [
         { reader: 'ahead of shop (1@a)', fromToken: EVENTS + 2, lastToken: EVENTS }

@@ -41,7 +41,7 @@ export class AggregateFilter {
     if (isAdded) return
     this.#disable(
       { filterBytesMax },
-      'aggregate filter memory is exhausted, so new aggregates are stored more slowly; raise myelin.event.aggregate-filter-size to 4 bytes per aggregate on this node'
+      'the aggregate Bloom filters have reached their memory limit, which slows down appends to new aggregates; raise myelin.event.aggregate-filter-size to 4 bytes per aggregate on this node'
     )
   }
 
@@ -54,7 +54,7 @@ export class AggregateFilter {
     this.#build().catch((error: unknown) =>
       this.#disable(
         { error },
-        "failed to list existing aggregates, so new aggregates are stored more slowly; check the state store's disk, then restart this node"
+        "failed to list existing aggregates, which slows down appends to new aggregates; check the state store's disk, then restart this node"
       )
     )
   }

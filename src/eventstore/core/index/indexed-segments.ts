@@ -104,7 +104,7 @@ async function requireLeadingSegments(
   if (first === undefined || Math.max(first.extent, deletedBefore) >= firstToken) return
   await segments.close()
   throw new StorageCorruptionError(
-    `Event segments are missing: the files start at token ${firstToken}, but events were stored from token ${Math.max(first.extent, deletedBefore)}. Stop this node and restore the files under axoniq.axonserver.event.storage from a backup, or from another node of this context`
+    `Event segments are missing: the files start at token ${firstToken}, but should start at token ${Math.max(first.extent, deletedBefore)}. Stop this node and restore the files under axoniq.axonserver.event.storage from a backup, or from another node of this context`
   )
 }
 

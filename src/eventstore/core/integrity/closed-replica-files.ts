@@ -99,7 +99,7 @@ export class ClosedReplicaFiles implements RepairableFiles {
     if (checkpoint.segments.segment !== expected.segment)
       throw new ServerError(
         'AXONIQ-9000',
-        `The index of event segment ${expected.segment} of ${definition.name} is also lost, so the loss cannot be accepted. Repair the segment from a backup`
+        `Cannot replace the lost events with placeholders, because the index of event segment ${expected.segment} of ${definition.name} is missing. Repair the segment from a backup`
       )
     return this.#restore(async path => {
       const rebuilding = { ...this.#rebuildOptions(path, sources), deletedBefore: this.firstToken, stubs }

@@ -203,13 +203,13 @@ export class IntegrityManager {
           if (isAdopted)
             log.warn(
               fields,
-              'other members have accepted the loss of offloaded events; this node now reads their placeholders'
+              'offloaded events were declared lost on other members; this node now reads the placeholders that replaced them'
             )
         })
         .catch((error: unknown) =>
           log.warn(
             { ...fields, reason: reasonOf(error) },
-            'failed to compare a stub with the files of other members; the next read will retry'
+            'failed to compare the stub of an offloaded segment with the files of other members; the next read will retry'
           )
         )
         .finally(() => this.#stubChecks.delete(key))
@@ -346,7 +346,7 @@ export class IntegrityManager {
     await this.#repairDirectories
       .forget(replica.definition.contextId, [segment, nextToken])
       .catch((error: unknown) =>
-        this.options.deps.log.debug({ error }, 'failed to forget a repair directory')
+        this.options.deps.log.debug({ error }, 'failed to update the list of repair directories')
       )
   }
 

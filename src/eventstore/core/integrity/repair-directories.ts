@@ -67,7 +67,7 @@ export class RepairDirectories {
     if (known === undefined && this.list(contextId).length >= DIRECTORIES_MAX)
       throw new ServerError(
         'AXONIQ-2100',
-        `This node already remembers ${DIRECTORIES_MAX} repair directories, so it cannot remember ${directory.path} for later repairs. Repeat the command with --forget-folders`
+        `Cannot record ${directory.path} for later repairs: this node has reached its limit of ${DIRECTORIES_MAX} repair directories. Repeat the command with --forget-folders to clear the list`
       )
     const added = { ...directory, contextId, ranges: mergeRanges([...(known?.ranges ?? []), ...ranges]) }
     await this.#save([...this.#entries.filter(entry => entry !== known), added])

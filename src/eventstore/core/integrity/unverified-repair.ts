@@ -117,7 +117,7 @@ export async function requireRecoverableEventsAvailable(
     if (foundElsewhere.length > 0)
       throw new ServerError(
         'AXONIQ-7000',
-        `The loss is not accepted, because tokens ${formatRanges(foundElsewhere)} were found in ${folders.join(', ')} on ${node}. Send this command to ${node} while that directory is available, or specify a copy of it with --from. If it is permanently gone, send the command to ${node} with --forget-folders`
+        `Cannot declare the events lost: an earlier repair found tokens ${formatRanges(foundElsewhere)} in ${folders.join(', ')} on ${node}. Make that directory available and send this command to ${node}, or specify a copy of the directory with --from. If the directory no longer exists, send the command to ${node} with --forget-folders`
       )
   }
 }
@@ -151,7 +151,7 @@ function contradictionError({ origin }: RecordSource, { segment }: RepairTarget,
       : ['a member', 'See "myelin status"']
   return new ServerError(
     'AXONIQ-9000',
-    `Nothing was changed, because ${who} and this replica have different transactions at token ${token}. ${remedy}. If this replica's event file ${segment} is the wrong one, move it away`
+    `Nothing was changed, because ${who} and this replica have different transactions at token ${token}. ${remedy}. If this replica's event file ${segment} is the incorrect copy, move that file to another directory`
   )
 }
 
@@ -213,6 +213,6 @@ function requireAllMembers(sources: RepairSources): void {
   if (sources.unavailable().length === 0) return
   throw new ServerError(
     'AXONIQ-7000',
-    `The loss is not accepted, because an unavailable member may still have the events (${sources.unavailable().join('; ')}). Start that member, or remove it from the context`
+    `Cannot declare the events lost: an unavailable member may still have the events (${sources.unavailable().join('; ')}). Start that member, or remove it from the context`
   )
 }

@@ -47,7 +47,7 @@ export async function recoverUncheckpointedEvents(
 /** Returns the error for events of an unknown context on a single node. An operator must decide whether to use or ignore the events. */
 export function unknownEventsError(directory: string, context: string): StorageCorruptionError {
   return new StorageCorruptionError(
-    `${directory} holds events that are unknown to both the state store and the journal. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Alternatively, start it with myelin.event.take-over-unknown=true, so that ${context} continues with these events but without their snapshots, or move the directory away to start without the events`
+    `${directory} holds events that are unknown to both the state store and the journal. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Alternatively, start the node with myelin.event.take-over-unknown=true, so that ${context} continues with these events but without their snapshots. To start without the events, move the directory elsewhere`
   )
 }
 
@@ -113,7 +113,7 @@ class EventRecovery {
     const isLater = firstIndex === undefined || firstIndex > this.#position.index
     if (isLater && (newestInLog === undefined || (await this.#isInLog(newestInLog)))) return
     throw this.#refusal(
-      `its events do not match the journal in ${this.#journal}: one of them comes from a different node or a different point in time`
+      `its events do not match the journal in ${this.#journal}: they come from different nodes or different points in time`
     )
   }
 
@@ -133,12 +133,12 @@ class EventRecovery {
     if (gap?.isStub)
       throw this.#refusal(
         `retention has offloaded the events in ${gap.path} to a SECONDARY`,
-        'Stop this node, and replace that file and every other stub with the file of the same name from the SECONDARY or from a backup. Alternatively, continue with the files of the SECONDARY, which has all events'
+        'Stop this node, and replace the stub file of each offloaded segment with the full file from the SECONDARY or from a backup. Alternatively, continue with the files of the SECONDARY, which has all events'
       )
     if (gap !== undefined)
       throw this.#refusal(
         `${lost}. In addition, ${gap.path} is corrupt at byte ${gap.position}, with valid events after the corruption; only the journal has the events in between`,
-        `Stop this node, and restore either that file or the journal that belongs to these events from a backup. Alternatively, give up all events from token ${end.nextToken} onward: keep a copy of the directory, truncate that file to ${gap.position} bytes, and move the later event files away`
+        `Stop this node, and restore either that file or the journal that belongs to these events from a backup. Alternatively, discard all events from token ${end.nextToken} onward: keep a copy of the directory, truncate that file to ${gap.position} bytes, and move the later event files elsewhere`
       )
     if (records.exceedsLimit)
       throw this.#refusal(
@@ -151,7 +151,7 @@ class EventRecovery {
     if (!this.recoveredLog.isSingleMember(this.#position))
       throw this.#refusal(
         'it holds events that are unknown to both the state store and the journal, and a cluster member accepts events only from the leader',
-        'Stop this node, move the directory away, and restart the node; the context then continues without these events. Keep the directory, because a single node can take the events over (see docs/how-to/recover-a-data-directory.md)'
+        'Stop this node, move the directory elsewhere, and restart the node; the context then continues without these events. Keep the directory, because a standalone node can still recover the events from it (see docs/how-to/recover-a-data-directory.md)'
       )
     if (!takeOverUnknown) throw unknownEventsError(directory, name)
     this.#checkKind(records)
@@ -166,13 +166,13 @@ class EventRecovery {
     const { name, directory, dcb } = this.options
     if (hasTags === undefined || hasTags === (dcb === true)) return
     throw new StorageCorruptionError(
-      `${directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
+      `${directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal elsewhere again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
     )
   }
 
   get #journalRemedy(): string {
     return this.recoveredLog.isSingleMember(this.#position)
-      ? `Restore the journal that belongs to these events from a backup. Alternatively, stop this node, move ${this.#journal} away, and restart it: the node continues with the events in its files, but loses any snapshots and scheduled events that were only in the journal`
+      ? `Restore the journal that belongs to these events from a backup. Alternatively, stop this node, move ${this.#journal} elsewhere, and restart the node. It then continues with the events in its files, but loses any snapshots and scheduled events that were only in the journal`
       : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   }
 
@@ -253,7 +253,7 @@ class EventRecovery {
     const { name, directory, log } = this.options
     log.warn(
       { context: name, transactions, events, directory, journal: this.#journal },
-      'restored events from the event files that the journal had lost. Snapshots, scheduled events and other changes that were only in the journal are lost'
+      'recovered events that were missing from the journal by reading the event files. Snapshots, scheduled events and other changes that were only in the journal are lost'
     )
   }
 }

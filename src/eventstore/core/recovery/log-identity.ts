@@ -23,7 +23,7 @@ export async function checkLogIdentity(
   if (known !== undefined && !recoveredLog.isNew)
     throw new ServerError(
       'AXONIQ-9000',
-      `The journal in ${journal} does not belong to the state store in ${state}: one of them comes from a different node or a different point in time. Nothing was changed. Find out which one is wrong, and restore it from a backup. Alternatively, move ${journal} away: this node then continues with its state store and event files, but loses any changes that were only in its own journal`
+      `The journal in ${journal} does not belong to the state store in ${state}: they come from different nodes or different points in time. Nothing was changed. Find out which one is wrong, and restore it from a backup. Alternatively, move ${journal} elsewhere. This node then continues with its state store and event files, but loses any changes that were only in its original journal`
     )
   if (known !== undefined)
     log.warn(

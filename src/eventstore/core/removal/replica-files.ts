@@ -120,7 +120,7 @@ export class ReplicaFiles {
     if (await directories.holdsEvents(directory))
       log.warn(
         { context: definition.name, directory },
-        'the context was removed, but the event files in its directory were kept because they may not belong to it. They could be the last copy of other events, so check before deleting them manually'
+        'the context was removed, but the event files in its directory were kept because they may belong to another context. Before you delete these files, check that they are not the only copy of their events'
       )
   }
 

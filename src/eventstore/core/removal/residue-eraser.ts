@@ -135,7 +135,7 @@ export class ResidueEraser {
     if (pass !== undefined) {
       await checkpointer.releaseLog()
       if ((await pass.isJournalErased?.()) === false)
-        return "the entries of other contexts have not been copied out of old journal files yet. If this persists, check the node's log"
+        return "old journal files still hold entries that other contexts need. If this persists, check the node's log"
       if (isCopying()) return 'a backup or a state transfer is reading the state store'
       for (const [contextId, task] of pass.tasks) {
         if (this.#isCurrent(contextId, task)) await this.#compact(contextId)

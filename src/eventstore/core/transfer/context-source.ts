@@ -49,7 +49,7 @@ export class ContextSource implements StateSource {
     if (inventory.segments.length !== segments.length)
       throw new ServerError(
         'AXONIQ-2200',
-        `A peer reported on ${inventory.segments.length} event segments, but the offered state has ${segments.length}`
+        `A peer's inventory lists ${inventory.segments.length} event segments, but the offered state has ${segments.length}`
       )
     for (const [manifestIndex, segment] of segments.entries())
       yield* this.#chunks(manifestIndex, segment, inventory.segments[manifestIndex]!)
@@ -114,7 +114,10 @@ export class ContextSource implements StateSource {
 
   #assertPinned(): void {
     if (this.#released)
-      throw new ServerError('AXONIQ-9500', `The state in ${this.options.directory} is no longer being sent`)
+      throw new ServerError(
+        'AXONIQ-9500',
+        `The transfer of the state in ${this.options.directory} has already ended`
+      )
   }
 }
 

@@ -176,7 +176,7 @@ export class ContextTransfer implements StateTransfer {
 
   #assertNoSink(): void {
     if (this.#sink !== undefined)
-      throw new ServerError('AXONIQ-1900', `${this.#name} is already receiving a state from a peer`)
+      throw new ServerError('AXONIQ-1900', `${this.#name} is already receiving a state transfer from a peer`)
   }
 
   #segmentsAt(at: ContextCheckpoint['segments'], firstToken: number): SegmentSummary[] {

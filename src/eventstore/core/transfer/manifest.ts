@@ -46,7 +46,7 @@ export function decodeManifest(bytes: Buffer): TransferManifest {
   if (manifest.format <= MANIFEST_FORMAT_MAX) return manifest
   throw new ServerError(
     'AXONIQ-2200',
-    `A peer offered a state in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT_MAX}. Upgrade both nodes to the same version`
+    `A peer offered a state transfer in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT_MAX}. Upgrade both nodes to the same version`
   )
 }
 

@@ -55,9 +55,12 @@ export class PayloadTransfer implements StateTransfer {
   }
 
   async openSink(): Promise<StateSink> {
-    const refusal = this.#isReceiving ? 'it is already receiving one' : this.options.refuse()
+    const refusal = this.#isReceiving ? 'another transfer is in progress' : this.options.refuse()
     if (refusal !== undefined)
-      throw new ServerError('AXONIQ-1900', `group ${this.options.group} cannot receive a state: ${refusal}`)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `group ${this.options.group} cannot receive a state transfer: ${refusal}`
+      )
     this.#isReceiving = true
     return new PayloadSink(this.options, () => {
       this.#isReceiving = false
@@ -82,7 +85,7 @@ class PayloadSink implements StateSink {
     if (this.#manifest.bytes > PAYLOAD_BYTES_MAX)
       throw new ServerError(
         'AXONIQ-2200',
-        `A peer offered a state of ${this.#manifest.bytes} bytes, but the limit is ${PAYLOAD_BYTES_MAX} bytes`
+        `A peer offered a state transfer of ${this.#manifest.bytes} bytes, but the limit is ${PAYLOAD_BYTES_MAX} bytes`
       )
     return NOTHING
   }

@@ -105,7 +105,7 @@ export function checkSequences(scan: TransactionScan, index: AggregateIndex): Se
   for (const [aggregateId, range] of scan.ranges) {
     const highest = index.highestSequence(aggregateId)
     if (highest === undefined)
-      throw new Error(`the highest sequence number of ${aggregateId} was not prepared`)
+      throw new Error(`the highest sequence number of ${aggregateId} was not loaded before the check`)
     if (range.first !== highest + 1) {
       return invalidSequenceError({ aggregateId, expected: highest + 1, actual: range.first })
     }

@@ -25,7 +25,7 @@ export class SlowCheckMonitor {
         this.#loggedMs = nowMs
         log.info(
           { context: name, tookMs, marker: from, terms: termCount(criteria), longChecks: this.count },
-          'slow append condition check; append with the marker returned by Source, and check the metric myelin.dcb.index.behind'
+          'checking an append condition was slow; use the consistency marker that the Source call returns, and check the metric myelin.dcb.index.behind'
         )
       }
     }

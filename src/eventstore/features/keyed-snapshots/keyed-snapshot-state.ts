@@ -74,7 +74,7 @@ export class KeyedSnapshotState implements FeatureState {
 
   /** Applies an entry. Returns false if another entry is needed to finish deleting the snapshots below the sequence. */
   apply({ kind }: EntryHeader, entry: CommittedEntry): boolean {
-    assert(this.#prepared !== undefined, 'prepare must run before apply')
+    assert(this.#prepared !== undefined, 'prepare() must be called before apply()')
     let { newest, lowest } = this.#prepared
     this.#prepared = undefined
     const { id, sequence, snapshot } = decodeSnapshotEntry(entry.data)

@@ -79,7 +79,7 @@ export class Scheduler implements LeaderTask {
     if (failure === undefined) return
     this.store.options.log.error(
       { context: this.store.name, token, reason: failure.message },
-      'a scheduled event can never be published; marked it as failed'
+      'marked a scheduled event as failed because it can never be published'
     )
   }
 

@@ -70,7 +70,7 @@ export class SnapshotState implements FeatureState<number> {
     if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.deps.options.checkSnapshotSequence)
       return undefined
     const highest = index.highestSequence(aggregateIdentifier)
-    assert(highest !== undefined, 'prepare must run before apply')
+    assert(highest !== undefined, 'prepare() must be called before apply()')
     return sequenceNumber <= highest
       ? undefined
       : invalidSnapshotError({ aggregateIdentifier, sequenceNumber }, highest)

@@ -151,7 +151,7 @@ export class StreamApi {
     if (serializeSelection(stored) === serializeSelection(requested)) return
     this.store.options.log.warn(
       { context: this.store.name, stream: id },
-      'a client requested a different filter or sequencing policy for an existing persistent stream, which is left unchanged; delete the stream or use another id'
+      'a client requested a different filter or sequencing policy for an existing persistent stream. The stream was not changed; delete it or use another stream id'
     )
   }
 }

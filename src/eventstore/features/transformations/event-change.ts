@@ -52,7 +52,7 @@ function checkReplacement(token: number, original: Buffer, replacement: Buffer):
   for (const [field, name] of FIXED_FIELDS) {
     if (before[field] === after[field]) continue
     throw transformationError(
-      `The replacement for event ${token} has the ${name} "${String(after[field]).slice(0, 200)}", which differs from the stored event. A transformation cannot change this field. Check the token, and copy the field from the stored event`
+      `The replacement for event ${token} has the ${name} "${String(after[field]).slice(0, 200)}", but the stored event has a different value. A transformation cannot change this field. Check the token, and copy the field from the stored event`
     )
   }
 }
