@@ -211,7 +211,7 @@ export class PeerNetwork implements PeerLink {
     const { node, incarnation, address: own } = this.#identity
     if (hello.node === node)
       return hello.incarnation === incarnation
-        ? `Node ${node} connected to itself. If it should bootstrap the cluster, set axoniq.axonserver.autocluster.first to its own internal address, ${formatAddress(own.host, own.port)}. Otherwise, specify another node`
+        ? `Node ${node} connected to itself. If this node is meant to bootstrap the cluster, set axoniq.axonserver.autocluster.first to its own internal address, ${formatAddress(own.host, own.port)}. Otherwise, specify another node`
         : `Two nodes are named ${node}. Give each a unique axoniq.axonserver.name.`
     const { address, cluster, target } = hello
     this.#addresses.learn(hello.node, address)

@@ -11,7 +11,7 @@ export const certsCommand: NamedCommand = {
   group: 'Server',
   summary: 'create certificates for development',
   description:
-    'The first run also creates the certificate authority (ca.pem) that signs them, which all nodes and clients must trust. For each node, list all of its host names and addresses, separated by commas. Anyone with ca.key can issue valid certificates, so use your own CA in production.',
+    'The first run also creates the certificate authority (ca.pem) that signs the certificates. All nodes and clients must trust this CA. For each node, list all of its host names and addresses, separated by commas. Anyone with ca.key can issue valid certificates, so use your own CA in production.',
   isLocal: true,
   operands: {
     usage: '[nodes...]',

@@ -38,7 +38,7 @@ function identityProblem(host: string, certificate: PeerCertificate): Error | un
   const problem = checkServerIdentity(host, certificate)
   if (problem === undefined) return undefined
   const names = certificate.subjectaltname?.replaceAll(/DNS:|IP Address:/g, '') ?? certificate.subject.CN
-  problem.message = `${host} presented a certificate for ${names}, issued by ${certificate.issuer.CN}. Issue one that includes ${host}, or set axoniq.axonserver.internal-hostname and internal-domain on that node to a name in the certificate`
+  problem.message = `${host} presented a certificate for ${names}, issued by ${certificate.issuer.CN}. Issue a certificate that includes ${host}, or set axoniq.axonserver.internal-hostname and internal-domain on that node to a name in the certificate`
   return problem
 }
 
@@ -54,7 +54,7 @@ function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string
     case 'CERT_SIGNATURE_FAILURE':
       return `${address} presented a certificate whose CA is not in ${trust?.path ?? 'the list of public CAs'}. Add the CA to the file specified by axoniq.axonserver.ssl.internal-trust-manager-file`
     case 'CERT_HAS_EXPIRED':
-      return `The certificate of ${address} or of its CA has expired. Renew it`
+      return `The certificate of ${address} or of its CA has expired. Renew the expired certificate`
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
     case 'ERR_SSL_PACKET_LENGTH_TOO_LONG':
       return `${address} does not use TLS. Set axoniq.axonserver.ssl.enabled to the same value on all nodes`

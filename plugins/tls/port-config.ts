@@ -154,7 +154,7 @@ function requireTrustFile(
 ): void {
   if (clientAuth === 'none' || trust !== undefined) return
   throw new Error(
-    `${property} enables client certificates, but ${trustProperty} is not set, so the server cannot verify them. Set it to the file that contains your CA certificate`
+    `${property} enables client certificates, but ${trustProperty} is not set, so the server cannot verify them. Set ${trustProperty} to the file that contains your CA certificate`
   )
 }
 

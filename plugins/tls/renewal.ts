@@ -68,7 +68,7 @@ export class CertificateReloader {
       port.reloadError = reason
       log.warn(
         { port: config.port, reason, validUntil: formatDate(served.certificate.validTo) },
-        'rejected the updated certificate files; serving the previous certificate until they are valid'
+        'rejected the updated certificate files; serving the previous certificate until the files are valid'
       )
     }
   }

@@ -59,7 +59,7 @@ export class TlsPortState implements PortTls {
       return 'The node presented no certificate. Set axoniq.axonserver.ssl.internal-client-auth=require on all nodes'
     const name = subjectOf(certificate)
     if (!socket.authorized)
-      return `The certificate of ${name} was rejected (${socket.authorizationError}): its CA is not in ${trust?.path}, or it has expired`
+      return `The certificate of ${name} was rejected (${socket.authorizationError}): its CA is not in ${trust?.path}, or the certificate has expired`
     // Verify the connecting node's certificate in the same way that a client verifies a server's.
     const problem = checkServerIdentity(host, socket.getPeerCertificate())
     return (

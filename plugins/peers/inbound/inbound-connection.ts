@@ -112,7 +112,7 @@ export class InboundConnection {
   }
 
   #onHello({ kind, body }: ParsedFrame): void {
-    if (kind !== FrameKind.hello) body.fail('the first frame is not a hello')
+    if (kind !== FrameKind.hello) body.fail('the first frame is not a Hello frame')
     const hello = decodeHello(body)
     const mismatch = this.#checkCertificate(hello)
     if (mismatch !== undefined) {

@@ -128,7 +128,7 @@ export class Peer {
       )
     }
     for (const { group, id } of members) {
-      log.warn({ node: target, group, id }, 'peer reports that it does not host this member of the group')
+      log.warn({ node: target, group, id }, 'peer reports that it does not host the addressed group member')
       this.#notify(receiver => receiver.unreachable(target, group))
     }
   }

@@ -23,7 +23,7 @@ export class OutboundHandshake {
     const transcript = { hello: this.hello, challenge: decodeChallenge(body), binding }
     if (this.tokens.length === 0)
       throw new Error(
-        'The peer has access control enabled and requires the internal token, but access control is disabled on this node. Use the same setting on both'
+        'The peer has access control enabled and requires the internal token, but access control is disabled on this node. Enable or disable access control on both nodes'
       )
     this.#transcript = transcript
     return encodeProofs(this.tokens.map(token => computeProof(token, 'caller', transcript)))
@@ -40,7 +40,7 @@ export class OutboundHandshake {
     )
       return
     throw new Error(
-      `Node ${node || '(unnamed)'} did not prove that it has the internal token. Enable access control on it, with the same accesscontrol.internal-token as on this node`
+      `Node ${node || '(unnamed)'} did not prove that it has the internal token. Enable access control on that node, with the same accesscontrol.internal-token as on this node`
     )
   }
 }

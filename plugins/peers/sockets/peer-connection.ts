@@ -164,7 +164,7 @@ export class PeerConnection {
   #tlsHint(kind: DisconnectKind): string | undefined {
     const isSilentEnd = kind === 'reset' && this.#isConnected && this.frames.bytesRead === 0
     if (!isSilentEnd || this.options.openSocket !== undefined) return undefined
-    return 'the peer closed the connection without responding. If it uses TLS, set axoniq.axonserver.ssl.enabled on this node too'
+    return 'the peer closed the connection without responding. If the peer uses TLS, set axoniq.axonserver.ssl.enabled on this node too'
   }
 }
 

@@ -85,7 +85,7 @@ function readAuthority({ certificateFile, keyFile }: Files): IssuedCertificate |
     return issued
   } catch (error) {
     throw new Error(
-      `Cannot use ${certificateFile} and ${keyFile} as a CA: ${reasonOf(error)}. Remove both files to create a new CA; all nodes and clients that trusted the old one must then be configured to trust the new one`
+      `Cannot use ${certificateFile} and ${keyFile} as a CA: ${reasonOf(error)}. Remove both files to create a new CA, then configure all nodes and clients to trust it`
     )
   }
 }

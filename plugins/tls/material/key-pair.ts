@@ -55,7 +55,7 @@ function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile
 function internalKeyHint(chainFile: ConfiguredFile, keyFile: ConfiguredFile): string {
   const isForgotten = chainFile.property.includes('internal') && !keyFile.property.includes('internal')
   return isForgotten
-    ? '; set axoniq.axonserver.ssl.internal-private-key-file if it differs from the shared key'
+    ? '; set axoniq.axonserver.ssl.internal-private-key-file if the internal port has its own key'
     : ''
 }
 
@@ -71,7 +71,7 @@ function checkDates(certificate: X509Certificate, { chainFile, nowMs }: Origin):
     throw new UnusableFileError(
       chainFile,
       `contains a certificate that is not valid before ${validFrom}`,
-      "Correct this machine's clock, or wait until then"
+      "Correct this machine's clock, or wait until the certificate is valid"
     )
 }
 
@@ -83,12 +83,12 @@ function checkUsage(certificate: X509Certificate, { chainFile, purpose }: Origin
     throw new UnusableFileError(
       chainFile,
       'contains a certificate whose extended key usage does not allow server authentication',
-      'Request one with serverAuth (in development, run myelin certs)'
+      'Request a certificate with serverAuth (in development, run myelin certs)'
     )
   if (purpose === 'server' || usages.includes(CLIENT_AUTH)) return
   throw new UnusableFileError(
     chainFile,
-    'contains a certificate whose extended key usage does not allow client authentication, which axoniq.axonserver.ssl.internal-client-auth=require needs for mTLS between nodes',
+    'contains a certificate whose extended key usage does not allow client authentication. Nodes need that usage for mTLS when axoniq.axonserver.ssl.internal-client-auth=require',
     'Public CAs no longer issue such certificates. Set axoniq.axonserver.ssl.internal-cert-chain-file to a certificate from a private CA, such as the one that myelin certs creates'
   )
 }

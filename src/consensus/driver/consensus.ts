@@ -37,7 +37,7 @@ export interface OpenedGroup {
   readonly corruption?: string
 }
 
-const NOT_RUNNING = 'it is not running on this node'
+const NOT_RUNNING = 'the group is not running on this node'
 
 /**
  * Runs all replication groups of a process (Multi-Raft). The groups share one scheduler loop. Their log writes are batched (group commit),

@@ -7,7 +7,7 @@ export function describeFork({ kind, head, peer, peerHead }: Fork): string {
   const at = ({ index, term }: LogHead) => `entry ${index} (term ${term})`
   return kind === 'rolledBack'
     ? `this node has lost entries that it had acknowledged: its log ends at ${at(head)}, but the leader ${peer} expects it to have ${at(peerHead)}. The node was restored from an older copy, or its journal was lost or replaced. ${REJOIN_ADVICE}`
-    : `its history has forked. This node is at ${at(head)}, but the leader ${peer} is at ${at(peerHead)} of a different history, because a node was restored from an older copy. This node may hold the only copy of some acknowledged events, and its files are unchanged: do not delete anything, and see docs/how-to/resolve-a-forked-history.md`
+    : `the group's history has forked. This node is at ${at(head)}, but the leader ${peer} is at ${at(peerHead)} of a different history, because a node was restored from an older copy. This node may hold the only copy of some acknowledged events, and its files are unchanged. Do not delete anything. See docs/how-to/resolve-a-forked-history.md`
 }
 
 /** The replication group is not running on this node, or has stopped after a failure (AXONIQ-9100). */
@@ -64,7 +64,7 @@ export class RetryReadError extends ServerError {
   constructor(group: number, reason: string) {
     super(
       'AXONIQ-1100',
-      `the read from replication group ${group} could not be confirmed, try again: ${reason}`
+      `the read from replication group ${group} could not be confirmed and can be retried: ${reason}`
     )
   }
 }

@@ -60,7 +60,11 @@ export class StateSender {
     try {
       for (;;) {
         const next = await this.#raceFailure(
-          frames.within(withFailureReason('failed', chunks.next()), stallMs, 'this node read no data')
+          frames.within(
+            withFailureReason('failed', chunks.next()),
+            stallMs,
+            'this node could not read its own state'
+          )
         )
         if (next.done === true) return
         await this.#raceFailure(throttle.wait(next.value.length))

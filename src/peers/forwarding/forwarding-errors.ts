@@ -38,7 +38,7 @@ export function noNodeError(context: string, route: CallRoute): ServerError {
   return route === 'leader'
     ? new ServerError(
         'AXONIQ-2100',
-        `Context ${context} currently has no leader; it needs a majority of its primaries, each with its replica. Retry, and if the problem persists, run "myelin cluster" to see the cause and the remedy`
+        `Context ${context} currently has no leader. An election requires a majority of the primaries to be running with their replicas intact. Retry. If the problem persists, run "myelin cluster" to see the cause and the remedy`
       )
     : new ServerError('AXONIQ-1400', `No node that stores context ${context} is reachable from this node`)
 }
@@ -46,7 +46,7 @@ export function noNodeError(context: string, route: CallRoute): ServerError {
 export function outcomeUnknownError(node: string, { message }: Error): ServerError {
   return new ServerError(
     'AXONIQ-10003',
-    `Outcome unknown: node ${node} was lost before it responded and may have executed the request (${message}). Check the result before you retry`
+    `Outcome unknown: node ${node} was lost before it responded (${message}). The node may have executed the request. Check the result before you retry`
   )
 }
 

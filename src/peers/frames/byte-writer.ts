@@ -81,7 +81,7 @@ export class ByteWriter {
   }
 
   finishBuffers(): readonly Buffer[] {
-    assert(this.#buffers !== undefined, 'the writer was created without `gathers`')
+    assert(this.#buffers !== undefined, 'finishBuffers() requires a writer with the `gathers` option')
     this.#endSlice(this.#buffers)
     return this.#buffers
   }

@@ -272,7 +272,7 @@ else {
       '_.ssl.client-auth': 'none',
       '_.ssl.internal-client-auth': 'none'
     })
-    await plain.waitFor(/If it uses TLS, set axoniq\.axonserver\.ssl\.enabled on this node too/, 30_000)
+    await plain.waitFor(/If the peer uses TLS, set axoniq\.axonserver\.ssl\.enabled on this node too/, 30_000)
     await plain.stop()
     const foreign = await start(4, 'otherCA')
     await foreign.waitFor(/was rejected .*its CA is not in .*rootCA\.crt/, 30_000)

@@ -35,7 +35,7 @@ async function expectFork(t: Test, world: RollbackCluster, witness: TestNode, re
   await world.cluster.advance(2500)
   t.match(witness.status, {
     role: 'fatal',
-    failure: /history has forked.*do not delete anything/,
+    failure: /history has forked.*Do not delete anything/,
     fork: { kind: 'diverged', head: { index: witness.status.last }, peer: world.cluster.leader!.name }
   })
   t.strictSame(witness.machine.applied, ['common', ...retained], 'the witness keeps its own history')

@@ -142,5 +142,5 @@ t.test('a sole primary shuts down even if a proposal is waiting for its lost act
     isStopped = true
   })
   await cluster.until(() => isStopped, 8000)
-  t.match(await proposed, { message: /this node shut down before it was committed/ })
+  t.match(await proposed, { message: /this node shut down before the entry was committed/ })
 })

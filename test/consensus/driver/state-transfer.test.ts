@@ -140,7 +140,7 @@ t.test('a read times out as usual while a state is being installed', async t => 
   await cluster.advance(5500)
   t.equal(cluster.c.status.pendingReads, 0)
   go()
-  t.match(await read, { code: 'AXONIQ-1100', message: /could not be confirmed, try again/ })
+  t.match(await read, { code: 'AXONIQ-1100', message: /could not be confirmed and can be retried/ })
   await cluster.until(() => cluster.c.machine.applied.length === 50)
 })
 
@@ -275,7 +275,7 @@ t.test('a node keeps only a few states open, and waiting groups follow without d
 const UNUSABLE: [RegExp, (membership: Membership) => Membership][] = [
   [/requires feature version 99/, membership => ({ ...membership, rules: 99 })],
   [
-    /not a member in that state/,
+    /the membership in that state does not include this node/,
     membership => ({ ...membership, conf: { ...membership.conf, voters: [1, 2] } })
   ]
 ]

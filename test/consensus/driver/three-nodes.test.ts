@@ -238,7 +238,7 @@ t.test(
     await cluster.propose(cluster.a, 'y')
     await cluster.advance(400)
     t.equal(cluster.b.status.role, 'fatal')
-    t.match(cluster.b.status.failure, /out of range.*Its data is unchanged/s)
+    t.match(cluster.b.status.failure, /out of range.*The group's data is unchanged/s)
     t.ok(cluster.b.log.lastIndex(GROUP) >= logged)
     t.equal(await cluster.propose(cluster.a, 'z'), 'result of z')
   }

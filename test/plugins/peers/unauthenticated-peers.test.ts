@@ -45,7 +45,7 @@ t.test('rejects a connection that does not start with a hello, and sends the rea
   const cases: [Buffer, RegExp][] = [
     [Buffer.from('nonsense'), /malformed/],
     [Buffer.alloc(0), /unexpected end of frame/],
-    [encodeWelcome({ node: 'x', incarnation: 1 }), /not a hello/],
+    [encodeWelcome({ node: 'x', incarnation: 1 }), /not a Hello frame/],
     [Buffer.alloc(1100 * 1024), /not a cluster node/]
   ]
   for (const [frame, pattern] of cases) {

@@ -166,7 +166,7 @@ t.test('rejects a server-only certificate, as issued by public CAs, for mTLS bet
     [`${ssl}.internal-trust-manager-file`]: 'ca.pem'
   }
   await t.rejects(start({ ...pair, ...mutual }), {
-    message: /does not allow client authentication, .*myelin certs/
+    message: /does not allow client authentication\. .*myelin certs/
   })
 })
 

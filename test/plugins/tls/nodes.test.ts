@@ -107,7 +107,7 @@ t.test('a connection with TLS on only one side fails with an explanation', async
   const authority = new TestAuthority(t.testdir())
   const [node, plain] = await Promise.all([start(t, authority), start(t, authority, { isPlain: true })])
   t.match(await node.call(plain), /does not use TLS.* on all nodes/)
-  t.match(await plain.call(node), /If it uses TLS, set .*ssl\.enabled on this node too/)
+  t.match(await plain.call(node), /If the peer uses TLS, set .*ssl\.enabled on this node too/)
   await until('the node with TLS logs the failure', () =>
     node.warnings.some(line => /does not use TLS/.test(line))
   )

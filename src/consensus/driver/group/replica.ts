@@ -131,7 +131,7 @@ export class Replica {
       return action(this.core)
     } catch (error) {
       this.fail(
-        `${reasonOf(error)}. Its data is unchanged; restart the node, and report this error along with the server log`,
+        `${reasonOf(error)}. The group's data is unchanged. Restart the node, and report this error along with the server log`,
         error
       )
       return undefined

@@ -149,7 +149,7 @@ function checkNothingLost(
   }
   if (membership.members.length > 1 && stored.term < position.term) {
     throw new StorageCorruptionError(
-      `Replication group ${group} has a state from term ${position.term}, but its log only reaches term ${stored.term}: the journal was lost. ${remedy}`
+      `Replication group ${group} has applied entries from term ${position.term}, but its log only reaches term ${stored.term}: the journal was lost. ${remedy}`
     )
   }
 }

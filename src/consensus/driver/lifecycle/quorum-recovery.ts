@@ -32,7 +32,7 @@ export async function forceSingleMember(
   const last = log.lastIndex(group)
   if (last === 0)
     throw new StorageCorruptionError(
-      `The log of replication group ${group} is not on this node, so this node cannot continue the group alone`
+      `The log of replication group ${group} is not on this node, so this node cannot become the group's only member`
     )
   const changes = confEntries.map(({ data }) => decodeConfChange(data))
   const tables = changes.flatMap(({ context: bytes }) => decodeTable(bytes) ?? [])

@@ -47,7 +47,7 @@ export async function drainAndCloseGroups(
     group.components.pending.rejectWaiting(() => shuttingDownError(group.id))
     // The next leader may or may not have these entries.
     group.components.pending.rejectInLog(
-      () => new OutcomeUnknownError(group.id, 'this node shut down before it was committed')
+      () => new OutcomeUnknownError(group.id, 'this node shut down before the entry was committed')
     )
     group.close(new GroupFailedError(`replication group ${group.id} is not running`))
   }

@@ -92,7 +92,7 @@ export class Appender implements WritingGroup {
    */
   persistCommit(index: Index): Promise<void> | undefined {
     if (index <= this.#durableCommit) return undefined
-    assert(index <= this.#hard.commit, 'only committed entries are applied')
+    assert(index <= this.#hard.commit, 'cannot persist a commit index beyond the last committed entry')
     this.writeBootstrapEntries()
     this.deps.writer.write(this, this.#hard, { entries: [], responses: [] })
     this.deps.replica.wake()

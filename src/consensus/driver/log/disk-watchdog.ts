@@ -43,7 +43,7 @@ export class DiskWatchdog {
     this.#nextMs = nowMs + RETRY_MS
     if (wasSlow) return true
     const reason = writer.refusal?.message ?? 'a write is not completing'
-    logger.warn({ writingMs, reason }, 'log disk is stalled or full, transferring leadership to other nodes')
+    logger.warn({ writingMs, reason }, 'log disk is stalled or full; transferring leadership to other nodes')
     return true
   }
 }

@@ -93,7 +93,7 @@ export class CommitGate {
   whyNotCommitted(): string {
     const { replica, peers } = this.deps
     const { isLeader, membership } = replica
-    const late = 'it was not committed in time'
+    const late = 'the entry was not committed in time'
     if (!isLeader) return late
     const namesOf = (ids: readonly MemberId[]) => ids.map(id => memberName(membership, id)).join(', ')
     const { gate = [], members, self } = membership

@@ -81,7 +81,7 @@ export class DiskIdentities {
 
   failOnMismatch(): void {
     this.deps.replica.fail(
-      `this node no longer has its votes and acknowledged entries: its journal was lost or replaced. ${REJOIN_ADVICE}`,
+      `this node no longer has its votes and acknowledged entries, because its journal was lost or replaced. ${REJOIN_ADVICE}`,
       undefined
     )
   }

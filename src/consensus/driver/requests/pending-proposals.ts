@@ -90,7 +90,10 @@ export class PendingProposals {
       proposal => proposal.proposedMs <= beforeMs,
       () => new OutcomeUnknownError(this.group, reason())
     )
-    this.expireWaiting(beforeMs, () => new NotStoredError(this.group, 'the leader did not accept it in time'))
+    this.expireWaiting(
+      beforeMs,
+      () => new NotStoredError(this.group, 'the leader did not accept the entry in time')
+    )
   }
 
   /** Rejects the proposals made at or before `beforeMs` that the core has not accepted yet. */

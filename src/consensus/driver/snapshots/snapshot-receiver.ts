@@ -95,10 +95,10 @@ export class SnapshotReceiver {
     if (replica.failure !== undefined) throw replica.failure
     if (header.to !== replica.membership.self) throw refusal(`member ${header.to} is not on this node`)
     if (header.term < raft.term)
-      throw refusal(`term ${header.term} is stale, the current term is ${raft.term}`)
+      throw refusal(`term ${header.term} is stale; the current term is ${raft.term}`)
     if (raft.role !== Role.follower) throw refusal('this node is not a follower')
     if (membership === undefined || !isMember(membership.conf, replica.membership.self))
-      throw refusal('this node is not a member in that state')
+      throw refusal('the membership in that state does not include this node')
     const { featureVersionMax = 1 } = machine
     if ((membership.rules ?? 1) > featureVersionMax)
       throw refusal(
