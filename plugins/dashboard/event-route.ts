@@ -12,7 +12,7 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
     method: 'GET',
     path: '/internal/dashboard/events',
     operation: 'LIST_EVENTS',
-    summary: 'Read consecutive events of a context or an aggregate, by default the latest',
+    summary: 'Read consecutive events of a context or an aggregate (the latest events by default)',
     query: Type.Object({
       context: Type.Optional(ContextName),
       aggregate: Type.Optional(Type.String({ description: 'Aggregate identifier' })),

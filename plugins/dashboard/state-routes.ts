@@ -44,7 +44,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     defineRoute({
       ...COMMON,
       path: '/internal/dashboard/stream',
-      summary: 'Stream the cluster state once per second, for a minute',
+      summary: 'Stream the cluster state for one minute, with one update per second',
       responses: {
         200: {
           description: 'One server-sent event per state',
@@ -76,7 +76,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   #open(request: StateRequest): HttpResponse<never> {
     if (this.#streams >= this.streamsMax)
       throw new BadRequest(
-        `This node is already streaming to ${this.streamsMax} dashboards: poll /internal/dashboard/state instead`,
+        `This node is already streaming to ${this.streamsMax} dashboards. Poll /internal/dashboard/state instead`,
         429
       )
     request.signal.throwIfAborted()

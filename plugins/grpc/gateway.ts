@@ -145,7 +145,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
 function requireOperation({ path, operation }: GrpcMethod): void {
   if (operation === undefined)
     throw new Error(
-      `The gRPC method ${path} must declare the operation that its callers need to be authorized for`
+      `The gRPC method ${path} must declare an operation, so that its callers can be authorized`
     )
 }
 

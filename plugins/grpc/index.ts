@@ -104,7 +104,7 @@ function warnAboutDescriptorLimit(settings: Settings, log: Logger): void {
   if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
   log.warn(
     { connections, openFilesMax: fileDescriptorLimit() },
-    `the open file limit allows fewer client connections than ${property}; raise it with ulimit -n, or LimitNOFILE in systemd`
+    `the open file limit allows fewer client connections than ${property}; raise the limit with ulimit -n or systemd's LimitNOFILE`
   )
 }
 

@@ -101,6 +101,9 @@ export class InstructionStream implements StreamListener {
   #logAck({ instructionId, error }: InstructionAck): void {
     const { log, sender, stream } = this.options
     if (error?.errorCode !== 'AXONIQ-1002') return
-    log.warn({ clientId: stream.clientId, instructionId }, `a ${sender} does not support an instruction`)
+    log.warn(
+      { clientId: stream.clientId, instructionId },
+      `a ${sender} rejected an instruction as unsupported`
+    )
   }
 }

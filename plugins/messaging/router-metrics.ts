@@ -100,7 +100,7 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
   )
   yield counter(
     `myelin.${plural}.late.responses`,
-    `Responses to ${plural} that were no longer in progress`,
+    `Responses that arrived after the ${singular} had ended`,
     stats.lateResponses
   )
   yield counter(

@@ -34,7 +34,7 @@ export const EventJson = Type.Object({
   aggregateSequenceNumber: Type.Optional(
     Type.Int64({
       description:
-        "Numbers the aggregate's events from 0, without gaps. In a DCB context, use the number of the last event that you read, plus one."
+        "The event's position in its aggregate, starting at 0 with no gaps. In a DCB context, use the number of the last event that you read, plus one."
     })
   ),
   aggregateType: Type.Optional(

@@ -20,7 +20,7 @@ import { METHODS } from './methods.js'
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
 const DONE = serverEvent('Done', 'done')
 const INCOMPLETE =
-  'The search ended before it had read all events: it timed out (axoniq.axonserver.query.timeout), or its node stopped serving the context. Narrow it down, for example with "last hour"'
+  'The search ended before it had read all events. Either it timed out (axoniq.axonserver.query.timeout), or the node stopped serving the context. Narrow the query, for example with "last hour"'
 
 const SearchQuery = Type.Object({
   query: Type.Optional(
@@ -32,11 +32,12 @@ const SearchQuery = Type.Object({
   context: Type.String({ description: 'Context name', default: 'default' }),
   clientToken: Type.Optional(
     Type.String({
-      description: "Any string. A search cancels the same caller's previous search with this token."
+      description:
+        'Any string. If the caller reuses a token, the earlier search with that token is cancelled.'
     })
   ),
   timewindow: Type.String({
-    description: 'A final stage, such as `last hour`, or `custom` for none',
+    description: 'A time window to append to the query, such as `last hour`. Use `custom` for no window.',
     default: 'custom'
   }),
   liveupdates: Type.Boolean({

@@ -68,7 +68,7 @@ function handleRequest({ step, input, timeoutMs }: StepRequest): StepResponse {
     return {
       code: 'AXONIQ-2511',
       isInterrupted: true,
-      message: `The query took more than ${timeoutMs} ms to process one batch of events. Simplify its paths and patterns, or increase myelin.search.step-timeout`
+      message: `The query took more than ${timeoutMs} ms to process one batch of events. Simplify the query's paths and patterns, or increase myelin.search.step-timeout`
     }
   }
 }

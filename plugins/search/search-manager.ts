@@ -113,7 +113,7 @@ export class SearchManager implements MetricsSource {
     if (second !== this.#starts.second) this.#starts = { second, count: 0 }
     if (++this.#starts.count <= this.#running.size + RESTARTS_PER_SECOND_MAX)
       return new Evaluator(this.limits)
-    throw this.#reject('Searches are being started too quickly on this node. Try again in a second')
+    throw this.#reject('This node has reached its rate limit for new searches. Try again in a second')
   }
 
   #reject(message: string): ServerError {

@@ -54,10 +54,7 @@ function compileFilter(filter: string): (cells: ColumnReader) => boolean {
     throw new QueryError(0, 'a filter cannot have a time window. Use a condition on timestamp instead')
   const conditions = stages.map(term => {
     if (term.kind === 'call' && FILTERS.has(term.name)) return new Compiler(EVENT_COLUMNS).compile(term)
-    throw new QueryError(
-      term.at,
-      `expected a condition (${[...FILTERS].join(' ')}), because a filter can contain only conditions`
-    )
+    throw new QueryError(term.at, `a filter can contain only conditions (${[...FILTERS].join(' ')})`)
   })
   return cells => conditions.every(condition => isTrue(condition(cells, [])))
 }

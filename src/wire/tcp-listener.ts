@@ -145,7 +145,7 @@ function describeListenError(
       return `Permission denied to open port ${port} for ${purpose}. Set ${property} to a port above 1023.`
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
-      return `Port ${port} for ${purpose} cannot be opened on ${host}. Set its bind-address to an address of this machine.`
+      return `Port ${port} for ${purpose} cannot be opened on ${host}. Set the port's bind address to an address of this machine.`
     default:
       return `Port ${port} for ${purpose} cannot be opened: ${message}. Correct ${property}.`
   }

@@ -122,7 +122,7 @@ t.test('checking a right that a forwarded or unauthenticated caller lacks throws
     undefined
   )
   t.doesNotThrow(() => rights.check('orders'))
-  t.throws(() => rights.check('secret'), { code: 'AXONIQ-1001', message: /rights in context secret/ })
+  t.throws(() => rights.check('secret'), { code: 'AXONIQ-1001', message: /permissions for context secret/ })
   t.doesNotThrow(rights.hold('orders', () => t.fail('nothing can revoke these rights')))
   t.throws(() => NO_RIGHTS.check('orders'), { code: 'AXONIQ-1001' })
 })

@@ -335,7 +335,7 @@ t.test('the last known member of an envelope is used, and unknown ones are skipp
   t.strictSame(whole.subarray(envelope.start, envelope.end), Buffer.from('0a0178', 'hex'))
   t.equal(scanEnvelope(unknown, 6).field, 0)
   t.equal(scanEnvelope(Buffer.alloc(0), 6).field, 0)
-  t.throws(() => scanEnvelope(bytes, 7), /no handler stream/)
+  t.throws(() => scanEnvelope(bytes, 7), /unknown field number for instruction_id/)
 })
 
 t.test('the kind of a subscription query response is that of its last member', async t => {

@@ -96,7 +96,7 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
       query: Type.Object({
         client: ClientId,
         context: Type.Optional(
-          Type.String({ description: "The client's context. Required with access control." })
+          Type.String({ description: "The client's context. Required if access control is enabled." })
         )
       }),
       responses: {

@@ -24,7 +24,7 @@ const QueryName = Type.String({ description: 'Query name', examples: ['FindOrder
 const QueryDefinition = Type.Object({ queryName: QueryName, context: ContextName })
 const ResultNames = Type.Array(Type.String({ examples: ['Order'] }))
 const SUBSCRIPTIONS = clusterWideResponse(
-  'Counted since the nodes started',
+  'Subscription counts since the nodes started',
   Type.Object({ totalSubscriptions: Type.Int64(), activeSubscriptions: Type.Int64(), updates: Type.Int64() })
 )
 

@@ -41,7 +41,7 @@ const ComponentParams = Type.Object({ component: ComponentName, ...ProcessorPara
 const ProcessorQuery = Type.Object({
   context: ContextName,
   tokenStoreIdentifier: Type.String({
-    description: "The processor's token store, as shown in the lists. May be empty.",
+    description: 'Token store ID, as shown in the list of event processors. May be empty.',
     examples: ['4e3b']
   })
 })
@@ -74,7 +74,7 @@ const INSTRUCTION = {
   responses: {
     200: { description: 'The clients carried out the instruction', schema: ChangeResult },
     202: {
-      description: 'The clients received the instruction, but do not report results',
+      description: 'The clients received the instruction but cannot report its result',
       schema: ChangeResult
     },
     ...Object.fromEntries(INSTRUCTION_ERRORS.map(code => [ERROR_CODES[code].httpStatus, FAILED]))
@@ -254,7 +254,7 @@ export function processorRoutes({ processors, processorBalancer, served }: Messa
       }),
       query: Type.Object({
         ...ProcessorQuery.properties,
-        target: Type.String({ description: 'ID of the client to move it to', examples: ['2@shop'] })
+        target: Type.String({ description: 'ID of the target client', examples: ['2@shop'] })
       }),
       errors: [...INSTRUCTION_ERRORS, 'AXONIQ-2801', 'AXONIQ-2802'],
       handle: ({ params, query }) =>

@@ -99,7 +99,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   closeQueue(queue: PermitQueue<PendingCommand>, reason: string): void {
     for (const pending of queue.drain()) this.#reroute(pending)
     for (const pending of [...this.pending.values()].filter(({ handler }) => handler?.queue === queue)) {
-      const message = `The connection to handler ${pending.handler?.clientId} was lost (${reason}). It may or may not have handled ${pending.head.name}.`
+      const message = `The connection to handler ${pending.handler?.clientId} was lost (${reason}). The handler may or may not have handled ${pending.head.name}.`
       this.#fail(pending, { code: 'AXONIQ-4001', message })
     }
   }

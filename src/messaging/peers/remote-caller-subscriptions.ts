@@ -42,7 +42,11 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
       return
     }
     this.#end(id)
-    this.#reportEnded(id, 'AXONIQ-1900', 'The connection between two nodes cannot keep up with its updates.')
+    this.#reportEnded(
+      id,
+      'AXONIQ-1900',
+      'The connection between two nodes cannot keep up with the subscription updates.'
+    )
   }
 
   closed(handler: QueryHandler): void {

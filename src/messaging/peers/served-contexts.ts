@@ -92,7 +92,7 @@ export class ServedContexts {
     const [other] = this.nodesOf(context) ?? []
     const advice =
       other === undefined
-        ? 'No node that serves it is currently connected; retry later.'
+        ? 'No connected node serves the context. Retry later.'
         : `Connect to ${other.name} (${formatAddress(other.hostName, other.grpcPort)}).`
     throw new ServerError(
       'AXONIQ-1400',

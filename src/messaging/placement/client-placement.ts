@@ -39,7 +39,7 @@ export class ClientPlacement {
     const best = chooseNode(client, this.candidates(context, client.componentName), node)
     if (best === undefined) {
       if (admission.isLeaving) throw nodeStoppingError()
-      const message = `No node that serves clients of context ${context} is reachable from ${node}. Connect to another node, or retry later.`
+      const message = `${node} cannot reach any node that serves clients of context ${context}. Connect to another node, or retry later.`
       throw new ServerError('AXONIQ-1400', message)
     }
     loads?.expect(best.name, context)

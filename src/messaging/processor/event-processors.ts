@@ -168,7 +168,7 @@ export class EventProcessors {
   async #get(processor: ProcessorIdentity): Promise<ProcessorStatus> {
     const { statuses, silent } = await this.gather()
     if (silent.length > 0) {
-      const message = `No response from ${silent.join(', ')}, which may have clients that run ${describe(processor)}. Nothing was changed; try again.`
+      const message = `No response from ${silent.join(', ')}, whose clients may be running ${describe(processor)}. Nothing was changed. Try again.`
       throw new ServerError('AXONIQ-1500', message)
     }
     const status = statuses.find(status => isSameProcessor(status, processor))

@@ -20,12 +20,12 @@ export function connectionLost(
   { clientId }: QueryHandler,
   reason: string
 ): MessageFailure {
-  const message = `The connection to handler ${clientId} was lost (${reason}) before it completed ${query}.`
+  const message = `The connection to handler ${clientId} was lost (${reason}) before query ${query} completed.`
   return { code: 'AXONIQ-4001', message }
 }
 
 /** Returns the failure for a query that timed out in a handler's queue (AXONIQ-5006). */
 export function expiredInQueue({ query }: ScannedQuery, { clientId }: QueryHandler): MessageFailure {
-  const message = `Query ${query} timed out in the queue for handler ${clientId}. Increase the query's timeout, or let the handler grant more permits.`
+  const message = `Query ${query} timed out in the queue for handler ${clientId}. Increase the query's timeout, or configure the handler to grant more permits.`
   return { code: 'AXONIQ-5006', message }
 }

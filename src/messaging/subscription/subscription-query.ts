@@ -73,7 +73,7 @@ export class SubscriptionQuery {
   handlerClosed(handler: QueryHandler, reason: string): void {
     this.handlers.delete(handler)
     if (!this.#initialResultOwedBy.delete(handler) || this.#initialResultOwedBy.size > 0) return
-    const message = `The connection to the handler was lost (${reason}) before it sent the initial result.`
+    const message = `The connection to the handler was lost (${reason}) before the initial result arrived.`
     this.subscriber.initialResultFailed('AXONIQ-4001', message)
   }
 

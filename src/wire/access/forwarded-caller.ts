@@ -60,7 +60,7 @@ function restrictedRights(identity: Identity, checked: AuthorizedCall): CallRigh
     if (may(identity, operation, context)) return
     throw new ServerError(
       'AXONIQ-1001',
-      `The call was forwarded without its caller's rights in context ${context}. Run the same version and access control settings on all nodes`
+      `The call was forwarded without the caller's permissions for context ${context}. Use the same version and access control settings on all nodes`
     )
   }
   return new CallRights({ may, check, hold: () => () => {} }, identity, checked.operation)

@@ -10,7 +10,7 @@ export const ADMINISTRATION_ERRORS = {
     summary:
       'The operation must run on the leader of the replication group, and this node is not the leader.',
     remedy:
-      'Retry the request; it is routed to the leader once one is elected. If the error message names another node, send the request there.'
+      'Retry the request once a leader has been elected. If the error message names another node, send the request there.'
   },
   'AXONIQ-1300': {
     name: 'NO_SUCH_APPLICATION',
@@ -51,9 +51,10 @@ export const ADMINISTRATION_ERRORS = {
     name: 'NO_AXONSERVER_FOR_CONTEXT',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
-    summary: 'No available node can serve the context, or the node that served a stream no longer does.',
+    summary:
+      'No available node can serve the context, or the node that was serving a stream has stopped serving its context.',
     remedy:
-      'Start a node whose role in the context lets it serve clients, or initialize the cluster if it is new. Reopen an interrupted stream.'
+      'Start a node that has a client-serving role in the context, or initialize the cluster if it is new. If a stream was interrupted, reopen it.'
   },
   'AXONIQ-1500': {
     name: 'AXONSERVER_NODE_NOT_CONNECTED',
@@ -131,7 +132,7 @@ export const ADMINISTRATION_ERRORS = {
     httpStatus: 406,
     summary: 'The node already belongs to a cluster or replication group.',
     remedy:
-      'No action is needed if it is the intended one. To join a different cluster, restart the node with new, empty data directories, and keep the old ones.'
+      'No action is needed if the node is already in the intended cluster or group. To join a different cluster, restart the node with new, empty data directories. Do not delete the old directories.'
   },
   'AXONIQ-2307': {
     name: 'NOT_A_MEMBER',
@@ -158,7 +159,7 @@ export const ADMINISTRATION_ERRORS = {
     name: 'CANNOT_REMOVE_LAST_NODE',
     grpcStatus: GrpcStatus.FAILED_PRECONDITION,
     httpStatus: 406,
-    summary: 'The last primary node of a replication group cannot be removed from it.',
+    summary: "A replication group's last primary node cannot be removed.",
     remedy: 'Add another primary node first. Deleting the group instead would delete all of its events.'
   },
   'AXONIQ-2311': {

@@ -7,7 +7,7 @@ export const EVENT_ERRORS = {
     name: 'INVALID_SEQUENCE',
     grpcStatus: GrpcStatus.OUT_OF_RANGE,
     httpStatus: 409,
-    summary: 'An event does not have the next sequence number of its aggregate.',
+    summary: "The event's sequence number is not the next one for its aggregate.",
     remedy: 'Another command modified the aggregate concurrently. Reload the aggregate and retry the command.'
   },
   'AXONIQ-2001': {

@@ -7,7 +7,7 @@ export const GENERAL_ERRORS = {
     name: 'OTHER',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    summary: 'An error occurred that has no more specific code.',
+    summary: 'An error occurred for which there is no more specific code.',
     remedy: 'See the error message. If the cause is unclear, check the server log at the time of the error.'
   },
   'AXONIQ-1000': {
@@ -22,7 +22,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'The token is invalid or does not grant this operation in this context.',
-    remedy: 'Check the token, and the roles that its application has in this context.'
+    remedy: 'Check that the token is correct and that its application has the required role in this context.'
   },
   'AXONIQ-1002': {
     name: 'UNSUPPORTED_INSTRUCTION',

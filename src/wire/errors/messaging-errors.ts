@@ -35,7 +35,7 @@ export const MESSAGING_ERRORS = {
     name: 'CONNECTION_TO_HANDLER_LOST',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    summary: 'The handler disconnected before it responded. It may have processed the message.',
+    summary: 'The handler disconnected before it responded. The message may have been processed.',
     remedy: 'Check whether the message took effect before you retry it.'
   },
   'AXONIQ-4002': {

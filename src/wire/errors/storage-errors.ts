@@ -25,7 +25,8 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     summary: 'The node cannot complete the backup or recovery operation at this time.',
-    remedy: 'See the error message for the cause. Unless it says otherwise, retry later or use another node.'
+    remedy:
+      'See the error message for the cause. Unless the message says otherwise, retry later or use another node.'
   },
   'AXONIQ-9000': {
     name: 'DATAFILE_READ_ERROR',
@@ -103,7 +104,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary:
-      'A quorum did not acknowledge the write in time, or the leader was lost before it responded. The write may still take effect.',
+      'A quorum did not acknowledge the write in time, or the leader became unavailable before responding. The write may still take effect.',
     remedy: 'Check whether the write took effect before you retry it.'
   },
   'AXONIQ-10007': {

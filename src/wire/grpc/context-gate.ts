@@ -27,6 +27,6 @@ export function contextRefusal(
 export function unknownContextError(context: string): ServerError {
   return new ServerError(
     'AXONIQ-1302',
-    `Context "${context}" does not exist. Create it, or correct the context that the client is configured with.`
+    `Context "${context}" does not exist. Create it, or correct the context in the client's configuration.`
   )
 }

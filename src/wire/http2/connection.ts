@@ -217,7 +217,7 @@ export class Http2Connection implements MemoryConsumer {
       return
     }
     this.scheduler.windowBytes += increment
-    if (increment === 0) throw protocolError('the window increment is 0')
+    if (increment === 0) throw protocolError('the flow-control window increment must not be 0')
     if (this.scheduler.windowBytes > WINDOW_BYTES_MAX)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
     this.scheduler.run()

@@ -141,7 +141,7 @@ function guarded<Head>(
       requireSynchronous(hook(message))
       if (message.bytes.length > bytesMax)
         message.refuse(
-          `After the changes by interceptor ${name}, the message exceeds ${bytesMax} bytes (axoniq.axonserver.max-message-size)`
+          `The message exceeds ${bytesMax} bytes (axoniq.axonserver.max-message-size) after interceptor ${name} modified it`
         )
     } catch (error) {
       if (error instanceof ServerError || error instanceof MalformedMessageError) throw error

@@ -28,7 +28,7 @@ export interface Envelope {
 /** Scans the outer message of a handler stream. `instructionIdField`, the field number of `instruction_id`, identifies its type. */
 export function scanEnvelope(bytes: Buffer, instructionIdField: number): Envelope {
   const known = REQUEST_FIELDS[instructionIdField]
-  assert(known !== undefined, 'no handler stream envelope has instruction_id at this field number')
+  assert(known !== undefined, 'unknown field number for instruction_id')
   const instructionIdTag = (instructionIdField << 3) | WireType.lengthDelimited
   const reader = new FieldReader(bytes)
   let field = 0

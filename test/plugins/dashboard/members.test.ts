@@ -105,7 +105,7 @@ t.test(
         await submit(/Members 2/)
         await cluster.settled('node-1')
         await page.goto(`${cluster.server('node-3').url}/#contexts`)
-        await tab.shows(/node-3 is not in _admin.*admin node: node-1 \(localhost:\d+\), node-2 /)
+        await tab.shows(/node-3 is not an admin node.*admin node: node-1 \(localhost:\d+\), node-2 /)
         t.notMatch(await tab.text(), 'New context')
       }
     )

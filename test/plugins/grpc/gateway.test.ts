@@ -235,7 +235,7 @@ t.test('methods that require no token accept only small messages, compressed or 
 
 t.test('refuses to start if a method declares no operation', async t => {
   const services = [{ methods: [unaryMethod('/test.Open/Echo', message => message)] }]
-  await t.rejects(gateway(t, { services }), { message: /test\.Open\/Echo must declare the operation/ })
+  await t.rejects(gateway(t, { services }), { message: /test\.Open\/Echo must declare an operation/ })
 })
 
 t.test('an in-process call is subject to the same checks as a call from a client', async t => {

@@ -33,7 +33,7 @@ export function ContextNotFound() {
   return (
     <NotFound
       what={`Context ${route.value.parameters.context ?? ''}`}
-      why="It may have been deleted, or you may lack the READ_EVENTS role in it."
+      why="The context may have been deleted, or you may lack the READ_EVENTS role for it."
       back="contexts"
     />
   )

@@ -77,7 +77,7 @@ async function search(
     }
     if (results.phase === 'searching')
       throw new Error(
-        'The search ended before all events were read. Narrow it down, for example with "last hour".'
+        'The search ended before all events were read. Narrow the query, for example with "last hour".'
       )
   } catch (error) {
     if (!controller.signal.aborted) results = { ...results, error: (error as Error).message }

@@ -27,7 +27,7 @@ export function Applications({ state }: { state: State }) {
     return (
       <NotFound
         what={`Application ${name}`}
-        why="None of its instances is connected to a responding node. It will appear here when one connects."
+        why="The application will appear here once one of its instances connects to a responding node."
         back="applications"
       />
     )

@@ -72,8 +72,8 @@ export function AdminNodes({ state }: { state: State }) {
     .map(node => `${node.name} (${formatAddress(node.hostName, node.httpPort)})`)
   return (
     <p class="callout">
-      {state.node} is not in _admin, so it shows only the contexts that it belongs to. To see all contexts or
-      make changes, open an admin node: {admins.join(', ') || 'none is responding'}.
+      {state.node} is not an admin node, so this page shows only its own contexts. To see all contexts or make
+      changes, open an admin node: {admins.join(', ') || 'none is responding'}.
     </p>
   )
 }

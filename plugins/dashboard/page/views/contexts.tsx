@@ -16,7 +16,7 @@ import { AddMember, MemberActions } from './member-forms.js'
 import { ProcessorTable } from './processor-table.js'
 import { TransformationTables } from './transformation-tables.js'
 
-const NOT_FOUND_REASON = 'It may have been deleted, or you may have no role in it.'
+const NOT_FOUND_REASON = 'It may have been deleted, or you may lack the role required to view it.'
 
 /** Shows all contexts and replication groups, or the one named in the URL. */
 export function Contexts({ state }: { state: State }) {
@@ -41,7 +41,7 @@ export function Contexts({ state }: { state: State }) {
     <>
       <Heading
         title="Contexts and groups"
-        note="Each context has its own events and handlers. Its replication group determines which nodes store it."
+        note="Each context has its own events and handlers. The replication group determines which nodes store the context."
       >
         {canChangeCluster(state) && (
           <>

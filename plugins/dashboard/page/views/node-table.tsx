@@ -62,7 +62,7 @@ function backupOf({ process }: NodeState) {
   const { ageSeconds, hasFailed, isStale } = process.backup
   const age = ageSeconds === undefined ? 'None' : `${formatDuration(ageSeconds * 1000)} ago`
   if (hasFailed) return <Status is="degraded">{age}; the last attempt failed</Status>
-  return isStale ? <Status is="degraded">{age}; not current</Status> : age
+  return isStale ? <Status is="degraded">{age}; stale</Status> : age
 }
 
 function stateOf({ connected, process }: NodeState) {

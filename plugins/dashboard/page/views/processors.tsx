@@ -30,7 +30,7 @@ export function Processors({ state }: { state: State }) {
     return (
       <NotFound
         what={`Processor ${name}`}
-        why="No connected application reports this processor. It will appear here when one does."
+        why="No connected application reports this processor. It will appear here when an application does."
         back="processors"
       />
     )
@@ -85,7 +85,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
       {processor.isStreaming && <SegmentBar processor={processor} />}
       {processor.isInError && (
         <p class="callout broken">
-          <strong>The processor has failed.</strong> Check the application's log for the cause. Fix it, then
+          <strong>The processor has failed.</strong> Find the cause in the application's log and fix it. Then
           start the processor if it has stopped.
         </p>
       )}
@@ -140,12 +140,12 @@ function Move({ processor, segment: { segmentId, clientId } }: { processor: Proc
 }
 
 function remedyOf({ kind }: ProcessorWarning, { canPause, freeThreadInstances }: Processor): string {
-  if (kind === 'silentNode') return 'Avoid changes until the node responds. If this persists, check its log.'
+  if (kind === 'silentNode') return 'Avoid changes until the node responds. If it does not, check its log.'
   if (kind === 'claimedTwice')
-    return 'If this persists, events are handled twice: configure all instances with the same token store.'
-  if (!canPause) return 'Start the processor: a paused processor releases its segments.'
+    return 'If this persists, events will be handled twice. Configure all instances with the same token store.'
+  if (!canPause) return 'The processor is paused, so it has released its segments. Start the processor.'
   if (freeThreadInstances.length === 0)
-    return 'No instance has a free thread: add threads or instances, or merge segments.'
+    return 'No instance has a free thread. Add threads or instances, or merge segments.'
   return "Unclaimed segments are normally claimed within seconds. If this persists, check that all nodes are responding, and check the application's log."
 }
 

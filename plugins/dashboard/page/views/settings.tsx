@@ -122,5 +122,5 @@ function LogLevels() {
 function whyEmpty(endpoint: string, error: string | undefined): string {
   return error === undefined
     ? 'Loading…'
-    : `This list requires /actuator/${endpoint} on this port, but management.* properties can hide or move that endpoint. The request failed: ${error}`
+    : `Check that no management.* property hides /actuator/${endpoint} or moves it to another port. The request to that endpoint failed: ${error}`
 }

@@ -46,7 +46,7 @@ export function Streams({ state }: { state: State }) {
         title="Segments"
         rows={stream.segments}
         textOf={row => `${row.segment} ${row.clientId}`}
-        empty="There are too many segments on the leader to show here. Use /v1/persistent-streams to list them."
+        empty="The leader has too many segments to show here. Use /v1/persistent-streams to list them."
         columns={[
           { title: 'Segment', cell: row => row.segment },
           { title: 'Client', cell: row => row.clientId || MISSING },
@@ -107,7 +107,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         confirm={id}
         run={({ to }) => sendChange('POST', `${path}/reset?${encodeQueryString({ context, to })}`)}
       >
-        <p>Moving back redelivers events, marked as a replay. Moving forward skips events.</p>
+        <p>Resetting to an earlier position replays events. Resetting to a later one skips events.</p>
         <Field
           label="Reset to tail (the first event), head, a token, or a time such as 2026-01-31T12:00:00Z"
           name="to"
@@ -123,8 +123,8 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         run={() => sendChange('DELETE', `${path}?${encodeQueryString({ context })}`)}
       >
         <p>
-          Its positions will be lost, and its clients will receive no more events. An application recreates
-          the stream when it starts.
+          The stream's positions will be lost, and its clients will receive no more events. An application
+          that uses the stream will recreate it at startup.
         </p>
       </DialogButton>
     </>
