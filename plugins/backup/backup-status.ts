@@ -15,18 +15,19 @@ export const BackupRequest = Type.Object(
     keep: Type.Optional(
       Type.Integer({
         description:
-          'Number of backups to retain, including this one. Older ones that hold unique data are retained too. Defaults to all.',
+          'Number of backups to retain, including this one. Older backups that hold unique data are retained too. By default, all backups are retained.',
         minimum: 1
       })
     ),
     pruneExpired: Type.Optional(
       Type.Boolean({
-        description: 'Also remove older backups whose only unique data is events that retention has deleted'
+        description:
+          'Also remove older backups whose only unique data consists of events deleted by retention'
       })
     ),
     storedOnly: Type.Optional(
       Type.Boolean({
-        description: 'Consider the backup current even if it lacks contexts that this node does not store'
+        description: 'Treat the backup as current even if it lacks contexts that this node does not store'
       })
     )
   },

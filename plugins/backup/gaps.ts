@@ -17,9 +17,9 @@ const GAP_MESSAGES = {
   unconfirmed: (names: string) =>
     `The node could not catch up with a leader of ${names}: other nodes may have had newer data.`,
   noCheckpoint: (names: string) =>
-    `The node could not write a checkpoint of ${names}, so the backup lacks the newest data: the disk is full, or contexts were being reconfigured.`,
+    `The node could not write a checkpoint of ${names}, so the backup lacks the newest data. Either the disk is full, or contexts were being reconfigured.`,
   notStored: (names: string) =>
-    `The node does not store ${names}: back up another node as well, and then use --stored-only on this one.`,
+    `The node does not store ${names}: back up another node as well, and use --stored-only when you back up this node.`,
   unavailable: (names: string) => `The backup lacks ${names}, because the node had no usable replica.`,
   unreadable: (names: string) => `The backup lacks ${names}, because the node could not read all events.`
 }

@@ -27,7 +27,7 @@ export default definePlugin({
     // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
     if (existsSync(directories.restoringFile))
       throw new Error(
-        `A restore into this node has not finished. If it was interrupted, move ${directories.restoringFile}, ${directories.state} and the events in ${directories.events} aside, and restore again`
+        `A restore into this node has not finished. If the restore was interrupted, move ${directories.restoringFile}, ${directories.state} and the events in ${directories.events} elsewhere, then run the restore again`
       )
     services.bind(
       BackupsToken,

@@ -23,18 +23,18 @@ export async function restoreIntoCluster(
   const { events } = target.directories
   if (!(await fs.exists(events)))
     throw new Error(
-      `${events} does not exist. Nothing was written. Run this command in the node's working directory, with the properties that the node starts with`
+      `${events} does not exist. Nothing was written. Run this command in the node's working directory, with the same properties that you use to start the node`
     )
   for (const { store, location } of stores)
     if (await store.isComplete())
       throw new Error(
-        `${location.directory} already contains a restored context. Nothing was written. Create that context, or move the directory aside`
+        `${location.directory} already contains a restored context. Nothing was written. Create that context with register-context, or move the directory elsewhere`
       )
   await files.verify()
   const free = await fs.freeBytes(events)
   if (free - files.bytes < target.freeBytesMin)
     throw new Error(
-      `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little for the node. Nothing was written. Free up some space`
+      `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little free space for the node. Nothing was written. Free up some space`
     )
   for (const { dcb, saved, location, store } of stores) {
     const { position, checkpoint } = saved

@@ -79,6 +79,6 @@ async function rejectExistingData({ fs, target }: RestoreOptions, files: BackupF
     if (await files.contextDirectories.holdsEvents(join(events, name))) used.push(join(events, name))
   if (used.length > 0)
     throw new Error(
-      `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data aside. To add a context to the existing cluster, use --into-cluster`
+      `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data elsewhere. To add a context to the existing cluster, use --into-cluster`
     )
 }

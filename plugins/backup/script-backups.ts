@@ -96,7 +96,7 @@ export class BackupScriptSessions {
     if (saved !== undefined) return { directory, saved }
     throw new ServerError(
       'AXONIQ-7000',
-      `The backup in ${directory} was taken before this node stored ${name}: run the script again`
+      `The backup in ${directory} was taken before this node stored ${name}: run the backup script again`
     )
   }
 

@@ -11,7 +11,7 @@ const LIST = {
   ...COMMON,
   method: 'GET',
   details:
-    'Lists the backup that one of these routes created in the last 30 minutes. If there is none, or if the same list has already been requested, a new backup is created first.'
+    'Lists files from the backup that one of these routes created in the last 30 minutes. A new backup is created first if there is no such backup, or if this list has already been requested from it.'
 } as const
 const LIST_CONTEXT = {
   ...LIST,
@@ -23,12 +23,13 @@ const Paths = Type.Array(Type.String({ examples: ['/data/controldb-backups/…']
 const PATHS = { 200: { description: 'Absolute paths on the node', schema: Paths } }
 const AllowStale = Type.Boolean({
   description:
-    'Accept a backup that is not current. Otherwise it is written, but the request fails with AXONIQ-7000.',
+    'Accept a backup that is not current. Without this option, such a backup is still written, but the request fails with AXONIQ-7000.',
   default: false
 })
 const Context = Type.String({ description: 'Context name', default: 'default' })
 const FileType = Type.StringEnum(['EVENT', 'SNAPSHOT'], {
-  description: 'EVENT lists the events, and SNAPSHOT all other data. A restore needs both.',
+  description:
+    'EVENT lists the event files. SNAPSHOT lists the files with all other data. A restore needs both.',
   default: 'EVENT'
 })
 const LastSegment = Type.Integer({
@@ -62,13 +63,13 @@ export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
         ...COMMON,
         method: 'POST',
         path,
-        summary: 'Create a full backup of this node, and wait for it',
+        summary: 'Create a full backup of this node, and wait until it completes',
         details:
-          'The backup is written to `controldb-backups` in the backup location, where the last two are retained.',
+          'The backup is written to `controldb-backups` in the backup location. The last two backups in that directory are retained.',
         query: Type.Object({ allowStale: AllowStale }),
         responses: {
           200: {
-            description: 'The absolute path of its directory',
+            description: 'The absolute path of the backup directory',
             type: 'text/plain',
             schema: Type.String()
           }
@@ -115,7 +116,7 @@ export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
     defineRoute({
       ...LIST,
       path: '/v1/backup/log/filenames',
-      summary: 'List the manifests of a backup, which replace the log files of Axon Server',
+      summary: "List the manifest files of a backup (the equivalent of Axon Server's log files)",
       query: Type.Object({ allowStale: AllowStale }),
       responses: PATHS,
       async handle({ url, query: { allowStale } }) {

@@ -50,12 +50,12 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
     )
   if (!isDeepStrictEqual(manifest, copy))
     throw new Error(
-      `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of them away, and verify again`
+      `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of the two files out of the directory, then verify the backup again`
     )
   const { version } = readProduct()
   if (manifest.format > FORMAT_VERSION || semver.gt(manifest.version, version))
     throw new Error(
-      `Myelin ${manifest.version} wrote the backup in ${directory}, but this is version ${version}: use ${manifest.version} or later`
+      `The backup in ${directory} was written by Myelin ${manifest.version}, but this is version ${version}: use ${manifest.version} or later`
     )
   const [unsafe] = unsafeNames(manifest)
   if (unsafe !== undefined)

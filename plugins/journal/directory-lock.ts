@@ -66,7 +66,7 @@ export class DirectoryLock {
         throw new Error(`The disk that holds ${this.directory} is full: free up some space`, { cause: error })
       if (!(error instanceof LockInUseError)) throw error
       throw new Error(
-        `${error.holder} is already using ${this.directory} (${this.#file.path}). Stop it, or give this node its own directories (axoniq.axonserver.replication.log-storage-folder, axoniq.axonserver.controldb-path, axoniq.axonserver.event.storage)`
+        `${error.holder} is already using ${this.directory} (${this.#file.path}). Stop that process, or give this node its own directories (axoniq.axonserver.replication.log-storage-folder, axoniq.axonserver.controldb-path, axoniq.axonserver.event.storage)`
       )
     }
   }
@@ -98,7 +98,7 @@ export class DirectoryLock {
     this.#hasWarned = true
     this.options.log.warn(
       { directory: this.directory, error },
-      'failed to renew the directory lock; a server that starts in this directory from another machine or container will assume that this process has exited'
+      'failed to renew the directory lock; another server that starts in this directory from a different machine or container will treat the lock as stale'
     )
   }
 

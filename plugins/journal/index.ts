@@ -30,7 +30,7 @@ const BYTE_METRICS = [
     gauge,
     'fileBytes',
     'myelin.journal.size',
-    'Size of the journal files, excluding spare files and the reserve'
+    'Size of the journal files, excluding spare files and the reserve file'
   ],
   [counter, 'carriedBytes', 'myelin.journal.carried', 'Bytes of live entries copied out of old journal files']
 ] as const
@@ -69,7 +69,7 @@ export default definePlugin({
           bound
             .get(Fatal)
             .end(
-              'failed to write the journal; exiting so that nothing is acknowledged without being durable',
+              'failed to write the journal; exiting to avoid acknowledging data that is not durable',
               error
             )
       })

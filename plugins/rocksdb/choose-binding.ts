@@ -85,7 +85,7 @@ function noBindingMessage(
 ): string {
   const reasons = skipped.join('; ')
   if (marker !== undefined) {
-    return `No storage engine can open ${directory}, which was written by ${marker.binding} ${marker.bindingVersion}, with ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin: on Node 22.18 or later it can open the directories of all earlier engines. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
+    return `${directory} was written by ${marker.binding} ${marker.bindingVersion}. No storage engine can open it on ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin (on Node 22.18 or later, Myelin can open directories written by any earlier engine). Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
   }
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`

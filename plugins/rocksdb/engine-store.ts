@@ -283,7 +283,7 @@ export class EngineStore implements KeyValueStore {
     await this.#openSession()
     this.#writes.clearFailure()
     this.stats.reopenings++
-    log.info({ directory }, 'state store accepts writes again after its disk was full')
+    log.info({ directory }, 'state store is accepting writes again after running out of disk space')
   }
 
   /** Must stay synchronous. Otherwise, `close` could miss an earlier call that was not yet counted as in flight. */

@@ -9,7 +9,8 @@ const DESCRIPTIONS = {
   syncedBatches: 'Batches written to the state store with fsync',
   changes: 'Puts and deletes written to the state store',
   failedWrites: 'Batches that could not be written to the state store',
-  reopenings: 'Times the state store was reopened, after its disk was full or to erase a removed replica'
+  reopenings:
+    'Times the state store was reopened, either to recover from a full disk or to erase a removed replica'
 } as const
 
 export function stateStoreMetrics(store: EngineStore): MetricsSource {

@@ -43,7 +43,7 @@ export async function readMarker(fs: FileSystem, directory: string): Promise<Sto
   const engineFiles = [...names, ...engineNames].filter(name => ENGINE_FILES.test(name))
   if (engineFiles.length === 0) return undefined
   throw new Error(
-    `${directory} contains storage engine files (${engineFiles.slice(0, 3).join(', ')}) but no ${MARKER_FILE}, so the engine that owns them is unknown. Restore them together with ${MARKER_FILE} from a backup, or move them away to start with an empty store`
+    `${directory} contains storage engine files (${engineFiles.slice(0, 3).join(', ')}) but no ${MARKER_FILE}, so the engine that owns them is unknown. Restore the files together with ${MARKER_FILE} from a backup, or move them out of the directory to start with an empty store`
   )
 }
 
@@ -71,7 +71,7 @@ function validate(
   const { format, family, binding, bindingVersion, isInitialized } = marker
   if (format !== MARKER_FORMAT) {
     throw new Error(
-      `${directory} uses state store format ${format}, but this release supports format ${MARKER_FORMAT}: start the release that wrote it`
+      `${directory} uses state store format ${format}, but this release supports format ${MARKER_FORMAT}: run the release that wrote the directory`
     )
   }
   const isComplete =

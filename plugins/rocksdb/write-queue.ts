@@ -19,7 +19,7 @@ export class WriteQueue {
     const { pending } = this.#mutex
     if (pending >= this.waitingMax) {
       throw new StorageBusyError(
-        `The write queue of the state store is full with ${pending} batches: write fewer batches concurrently`
+        `The write queue of the state store is full (${pending} batches): write fewer batches concurrently`
       )
     }
     await this.#mutex.run(() => this.#runNow(write))

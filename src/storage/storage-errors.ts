@@ -31,11 +31,11 @@ export class ForkedStateError extends Error {
  * a context, so no message ever suggests deleting data.
  */
 export const REPLACE_ADVICE =
-  'If all of this node\'s contexts have a leader on another node (check with "myelin contexts" there), it can also rejoin with empty directories: move the old ones aside and keep them until it has caught up. Otherwise it may hold the last replica: delete nothing, and see docs/how-to/recover-a-data-directory.md. A SECONDARY may hold the last copy of old events in either case'
+  'If every context of this node has a leader on another node (run "myelin contexts" on another node to check), this node can also rejoin with empty directories. Move the old directories elsewhere, and keep them until the node has caught up. Otherwise this node may hold the last replica: delete nothing, and see docs/how-to/recover-a-data-directory.md. In either case, a SECONDARY may hold the last copy of old events'
 
 /** Advice for a member that has lost its record of votes or acknowledged entries. It must never use its old member id again. */
 export const REJOIN_ADVICE =
-  'Stop this node, move only its journal away, and restart it: it keeps its events and rejoins as a new member'
+  'Stop this node, move only its journal directory elsewhere, and restart the node. The node keeps its events and rejoins as a new member'
 
 /** Appended to every suggestion to restore from a backup. With an outdated journal, a member would vote unaware that it has lost data. */
 export const RESTORE_ADVICE =

@@ -113,7 +113,7 @@ t.test('invalid arguments are rejected before any request is sent', async t => {
     /--context must not be empty/
   )
   await t.rejects(start('register-node', [], { 'internal-host': 'a:b:c d' }).result, /-h must be/)
-  await t.rejects(start('backup restore', ['--server.port=1'], {}).result, /directory is missing/)
+  await t.rejects(start('backup restore', ['--server.port=1'], {}).result, /No backup directory was given/)
   await t.rejects(start('backup restore', ['one', 'two'], {}).result, /Unexpected argument two/)
   await t.rejects(start('backup verify', ['/nowhere'], {}).result, /does not exist on this machine/)
 })
@@ -123,7 +123,7 @@ t.test('TLS errors name the option that fixes them', async t => {
   const key = `${t.testdir({ key: 'a key' })}/key`
   t.throws(() => tlsOptions(new ParsedArguments({ key })), /--key requires --cert/)
   const explain = (code: string) => describeTlsError({ code, name: '', message: '' }, new URL('https://a:1'))
-  t.match(explain('ERR_TLS_CERT_ALTNAME_INVALID'), /not valid for a; with -S/)
+  t.match(explain('ERR_TLS_CERT_ALTNAME_INVALID'), /not valid for a; set -S/)
   t.match(explain('ERR_SSL_WRONG_VERSION_NUMBER'), /try http:\/\/a:1/)
 })
 

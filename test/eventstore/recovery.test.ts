@@ -340,7 +340,7 @@ t.test('a member with peers does not restore its lost journal from the event fil
   await node.eventStore.openContext({ name: 'default', contextId: group, group, directory: 'default' })
   const reason = node.eventStore.corruptContexts.get('default')
   t.match(reason, /votes and acknowledgements to other members may also have been lost. Nothing was changed/)
-  t.match(reason, /it keeps its events and rejoins as a new member/)
+  t.match(reason, /The node keeps its events and rejoins as a new member/)
   t.same(contentOf(eventsOf(options)), before)
   await node.eventStore.close()
 })

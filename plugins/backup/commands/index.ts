@@ -20,16 +20,16 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         {
           flags: '--keep <count>',
           description:
-            "afterwards, remove all but this many of the node's backups in the parent directory; backups with unique data are never removed"
+            "after the backup, retain only this many of the node's backups in the parent directory; backups with unique data are never removed"
         },
         {
           flags: '--prune-expired',
           description:
-            'with --keep: also remove backups whose only unique data is events that retention has deleted'
+            'with --keep: also remove backups whose only unique data consists of events deleted by retention'
         },
         {
           flags: '--stored-only',
-          description: 'consider the backup current even if it lacks contexts that the node does not store'
+          description: 'treat the backup as current even if it lacks contexts that the node does not store'
         }
       ],
       run: async (...args) => (await import('./create-command.js')).createCommand(...args)
@@ -49,7 +49,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       group,
       summary: 'restore a backup to a new node',
       description:
-        "Run this command in the node's working directory, with the properties that the node starts with. The node bootstraps a new cluster, which other nodes can join.",
+        "Run this command in the node's working directory, with the same properties that you use to start the node. The node bootstraps a new cluster, which other nodes can join.",
       operands,
       options: [
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
@@ -60,7 +60,8 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         },
         {
           flags: '--into-cluster',
-          description: 'restore the contexts to an existing node, to be added with register-context'
+          description:
+            "restore the contexts' files to an existing node; afterwards, create the contexts with register-context"
         }
       ],
       isLocal: true,

@@ -28,6 +28,7 @@ export function stalenessWarnings(manifest: Manifest): string[] {
       'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. If possible, use a current backup from another node.',
       ...manifest.warnings
     ]
-  const unknown = 'The version that wrote this backup did not record whether the node was up to date.'
+  const unknown =
+    'This backup was written by a Myelin version that did not record whether the node was up to date.'
   return manifest.gaps === undefined ? [...manifest.warnings, unknown] : [...manifest.warnings]
 }

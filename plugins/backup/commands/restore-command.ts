@@ -35,7 +35,7 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
   const [directory, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
   if (directory === undefined || stray !== undefined)
     throw new Error(
-      `${stray === undefined ? 'The backup directory is missing' : `Unexpected argument ${stray}`}: specify one directory, and pass properties as --name=value`
+      `${stray === undefined ? 'No backup directory was given' : `Unexpected argument ${stray}`}: specify one directory, and pass properties as --name=value`
     )
   const fs = new NodeFileSystem()
   const { manifest, problems } = await openBackup(fs, directory)
@@ -56,7 +56,7 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
         ...stores.map(
           ({ name, dcb }) => `  myelin register-context -c ${name}${dcb ? ' --dcb' : ''} -S ${server}`
         ),
-        `If ${node.name} is not a member of _admin, add -n ${node.name} and send the command to a node that is.`
+        `If ${node.name} is not a member of _admin, add -n ${node.name} and send the command to an admin node.`
       ])
     }
     kernel.register()
@@ -121,7 +121,7 @@ function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<stri
     .map(({ name, checkpoint }) => `${name} starts at token ${firstTokenOfCheckpoint(checkpoint)}`)
   if (truncated.length > 0)
     throw new Error(
-      `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without them, run the command again with --yes`
+      `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without those events, run the command again with --yes`
     )
 }
 
@@ -150,7 +150,7 @@ function nextSteps(manifest: Manifest): string[] {
   const { nodes, groups } = new BackedUpMetadata(manifest.admin).state
   if (nodes.length === 1) return ['The node is restored. Start it.']
   return [
-    'The node is restored. Start it, then let empty nodes join it. The replication groups had these members:',
+    'The node is restored. Start it, then register the other nodes with empty data directories. The replication groups had these members:',
     ...groups.map(
       ({ name, members }) => `  ${name}: ${members.map(({ node, role }) => `${node}[${role}]`).join(',')}`
     )

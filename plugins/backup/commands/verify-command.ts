@@ -34,6 +34,6 @@ export async function verifyCommand(
       ? 'No context can be restored from the backup in this state.'
       : `The cluster metadata and the intact contexts can still be restored: myelin backup restore ${directory} --context ${intact.join(',')}`
   const repair =
-    'You can replace the file of a full segment with the file of the same name from another backup or node. Then verify again.'
+    'If a full segment is corrupt, replace its file with the file of the same name from another backup or node, then verify the backup again.'
   throw new Error([`${directory} is corrupt.`, ...report, usable, repair].join('\n'))
 }

@@ -78,7 +78,7 @@ async function uniqueContent(
 ): Promise<string | undefined> {
   const { name, position } = replica.context
   if (witnesses.length === 0)
-    return `it is the last backup of ${name}, which was deleted, replaced, or is missing from later backups`
+    return `it is the last backup of ${name}, which was deleted or replaced, or is missing from later backups`
   let uncovered = subtractRanges([tokensOf(replica)], [[0, expiredBefore]])
   let hasState = false
   let caveat = ''
@@ -86,7 +86,7 @@ async function uniqueContent(
     const rest = subtractRanges(uncovered, [tokensOf(witness)])
     const addsState: boolean = !hasState && witness.context.position.index >= position.index
     if (!addsState && countOf(rest) === countOf(uncovered)) continue
-    if (!(await checks.isIntact(witness))) caveat ||= ` (it is corrupt in ${witness.directory})`
+    if (!(await checks.isIntact(witness))) caveat ||= ` (the context is corrupt in ${witness.directory})`
     else if (!(await checks.haveSameHistory(replica, witness)))
       caveat ||= ` (${witness.directory} has a different history)`
     else {

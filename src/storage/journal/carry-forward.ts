@@ -165,7 +165,7 @@ export class CarryForward {
     this.#warnedAtSerial = writer.lastSerial
     log.warn(
       { error },
-      'failed to copy live entries out of old journal files, so the journal keeps growing; if they are corrupt, restart this node'
+      'failed to copy live entries out of old journal files, so the journal keeps growing; if those files are corrupt, restart this node'
     )
   }
 }

@@ -21,7 +21,7 @@ export function resolveJournalDirectory(settings: Settings): string {
   if (!holdsJournal(preferredNames)) return legacyNames === undefined ? preferred : legacy
   if (!holdsJournal(legacyNames)) return preferred
   throw new Error(
-    `Both ${legacy} and ${preferred} contain a journal, but this node can use only one. Set ${PROPERTY} to the correct directory, or move the other one away`
+    `Both ${legacy} and ${preferred} contain a journal, but this node can use only one. Set ${PROPERTY} to the correct directory, or move the unwanted journal elsewhere`
   )
 }
 

@@ -130,7 +130,7 @@ export class JournalRecovery {
     const manifest = decodeManifest(recordBody(record))
     if (manifest.format !== JOURNAL_FORMAT) {
       throw new Error(
-        `${path} was written by a different version of Myelin (journal format ${manifest.format}, but this version reads format ${JOURNAL_FORMAT}): leave the data as it is and start that version`
+        `${path} was written by a different version of Myelin (journal format ${manifest.format}, but this version reads format ${JOURNAL_FORMAT}): leave the data unchanged, and run the version that wrote it`
       )
     }
     // This is the first write of the oldest file. Earlier records have been retired, so there is nothing to compare.

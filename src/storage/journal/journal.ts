@@ -221,7 +221,7 @@ export class Journal implements LogStorage {
     }
     if (this.#queue.hasCapacity(bytes)) return undefined
     return new StorageBusyError(
-      `The journal queue is full with ${this.#queue.bytes} bytes (myelin.journal.queue-bytes-max): try again later`
+      `The journal queue is full (${this.#queue.bytes} bytes; see myelin.journal.queue-bytes-max): try again later`
     )
   }
 

@@ -193,7 +193,7 @@ export class EventSegments {
   append(record: TransactionRecord): RecordLocation {
     assert(
       !this.#closed && record.firstToken === this.nextToken,
-      'transactions must be appended to open segments, without a gap'
+      'transactions can be appended only while the segments are open, and must not leave a gap'
     )
     this.#checksumFrameHeaders(record)
     const length = RECORD_HEADER_BYTES + record.events.length

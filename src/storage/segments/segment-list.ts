@@ -40,7 +40,7 @@ export class SegmentList {
 
   /** Removes and returns the sealed segments that end at or before the token. */
   removeBefore(token: number): Segment[] {
-    assert(token <= this.firstToken, 'only the files of deleted events can be removed')
+    assert(token <= this.firstToken, 'a segment file can be removed only after its events have been deleted')
     return this.#segments.splice(
       0,
       this.#segments.findIndex(({ sealed, nextToken }) => !sealed || nextToken > token)

@@ -81,7 +81,7 @@ function testValues(test: DefineTest): void {
     t.same([await read(store, a), await read(store, b)], [undefined, 'two'])
   })
 
-  test('getMany returns values in the order of the keys, including misses, for zero keys and for thousands', async (t, store) => {
+  test('getMany returns values in request order, including misses, for both empty and large key lists', async (t, store) => {
     const names = Array.from({ length: 3000 }, (_, i) => `many${i}`)
     await putMany(store, names)
     const some = await store.getMany([key('many3'), key('nothing'), key('many1'), key('many3')])
@@ -230,7 +230,7 @@ function testIterators(test: DefineTest): void {
     t.same(await readKeys(store, { gte: key('x'), lt: key('y'), reverse: true }), [])
   })
 
-  test('keys are ordered by unsigned bytes, with a prefix before its extensions', async (t, store) => {
+  test('keys are ordered by unsigned bytes, and a key sorts before longer keys that start with it', async (t, store) => {
     const names = [[0], [0, 0], [0, 255], [1], [127], [127, 128], [128], [128, 0], [255], [255, 255]]
     const keys = names.map(bytes => Buffer.from([0x40, ...bytes]))
     await write(store, batch => {
@@ -347,7 +347,7 @@ function testLifecycle(test: DefineTest): void {
     )
   })
 
-  test('written data is visible to another store over the same data', async (t, store, { reopen }) => {
+  test('written data is visible to a second store opened on the same data', async (t, store, { reopen }) => {
     if (reopen === undefined) return
     await putMany(store, ['a', 'b'])
     await store.close()

@@ -142,7 +142,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'a log that is entirely covered by a checkpoint continues after it',
+    'a log that is entirely covered by a checkpoint continues after the checkpoint',
     async log => {
       await log.append([groupAppend(1, run(1, 5))])
       log.dropPrefix(1, { index: 5, term: 1 })
@@ -156,7 +156,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'a suffix that was replaced below a later checkpoint does not reappear',
+    'overwritten entries do not reappear after a later checkpoint covers their replacements',
     async log => {
       await log.append([groupAppend(1, run(1, 11))])
       await log.append([groupAppend(1, run(6, 7, 2))])
@@ -172,7 +172,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    "a group that starts from another node's checkpoint continues its log after it",
+    "a group that starts from another node's checkpoint continues its log after that checkpoint",
     async log => {
       log.dropPrefix(7, { index: 1000, term: 3 })
       await log.append([groupAppend(7, run(1001, 1003, 3))])
@@ -327,7 +327,7 @@ function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   )
 
   alsoAfterRestart(
-    'entries after a checkpoint can be overwritten, but entries that it covers cannot',
+    'entries after a checkpoint can be overwritten, but entries covered by the checkpoint cannot',
     async log => {
       await log.append([groupAppend(1, run(1, 8))])
       log.dropPrefix(1, { index: 5, term: 1 })

@@ -111,7 +111,7 @@ t.test(
     await wipe(cluster, c)
     await cluster.until(() => c.status.role === 'fatal')
     t.match(c.status.failure, REFUSED)
-    t.match(c.status.failure, /it keeps its events and rejoins as a new member/)
+    t.match(c.status.failure, /The node keeps its events and rejoins as a new member/)
 
     const removed = a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 3 }])
     await cluster.advance(1000)

@@ -312,7 +312,7 @@ t.test('a follower that has lost acknowledged entries stops, and does so again a
     await world.restart(b, copy)
     await world.cluster.advance(500)
     t.match(b.status, {
-      failure: /has lost entries that it had acknowledged.*move only its journal away/,
+      failure: /has lost entries that it had acknowledged.*move only its journal directory elsewhere/,
       fork: { kind: 'rolledBack', head: { index: 4 }, peer: 'a', peerHead: { index: a.status.commit } }
     })
   }

@@ -141,7 +141,7 @@ t.test('retains the only intact backup of a context next to a corrupt one with m
   t.match((await create('3', { keep: 2 })).kept, [
     {
       folder: '/backups/1',
-      reasons: [/events 0-11 of orders \(it is corrupt in \/backups\/2\)/, /current/]
+      reasons: [/events 0-11 of orders \(the context is corrupt in \/backups\/2\)/, /current/]
     }
   ])
   t.same(await volume.directories, ['1', '2', '3'])

@@ -96,7 +96,7 @@ t.test(
     await first.acquire()
     await t.rejects(lockOf(directory).lock.acquire(), {
       message: new RegExp(
-        `^Process ${process.pid} is already using ${escapeRegExp(directory)} .*Stop it, or give this node`
+        `^Process ${process.pid} is already using ${escapeRegExp(directory)} .*Stop that process, or give this node`
       )
     })
     await first.release()

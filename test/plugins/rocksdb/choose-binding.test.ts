@@ -113,7 +113,7 @@ t.test('one of the installed bindings is chosen', async t => {
       t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
       await t.rejects(choose({ marker: markerOf('harperfast'), missing: ['harperfast'] }), {
         message:
-          /^No storage engine can open \/data\/state, which was written by harperfast 2\.15\.0, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) would destroy data written by harperfast/
+          /^\/data\/state was written by harperfast 2\.15\.0\. No storage engine can open it on Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) would destroy data written by harperfast/
       })
       await t.rejects(choose({ marker: markerOf('classic-level'), missing: ['classic-level'] }), {
         message:
@@ -133,7 +133,7 @@ t.test('one of the installed bindings is chosen', async t => {
     const marker = (await readMarker(fs, directory))!
     t.equal(await chosen({ marker }), 'harperfast')
     await t.rejects(choose({ marker, missing: ['harperfast'] }), {
-      message: /written by nxtedition 12\.2\.12.*on Node 22\.18 or later it can open/
+      message: /written by nxtedition 12\.2\.12.*on Node 22\.18 or later, Myelin can open/
     })
   })
 

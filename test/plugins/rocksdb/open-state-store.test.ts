@@ -69,7 +69,7 @@ t.test('engine files without a marker are rejected and left unchanged', { skip }
   const before = await readdir(join(directory, 'db'))
   for (const engine of ['auto', 'rocksdb', ENGINE]) {
     await t.rejects(storeIn(directory, engine).open(), {
-      message: /contains storage engine files \(.*\) but no store\.json.*move them away/
+      message: /contains storage engine files \(.*\) but no store\.json.*move them out of the directory/
     })
   }
   t.strictSame(await readdir(join(directory, 'db')), before)
@@ -151,7 +151,7 @@ t.test(
     await editMarker(directory, { format: 2 })
     await t.rejects(storeIn(directory, 'auto').open(), {
       message:
-        /uses state store format 2, but this release supports format 1: start the release that wrote it/
+        /uses state store format 2, but this release supports format 1: run the release that wrote the directory/
     })
     for (const changes of [
       { format: 1, family: 'lmdb' },

@@ -266,7 +266,7 @@ t.test('a transaction that exceeds a limit is rejected and changes nothing', asy
   model.append(segments, [10, 20])
   const record = model.transaction([30, 40])
   const before = JSON.stringify([segments.checkpointPosition(), segments.stats])
-  t.throws(() => segments.append({ ...record, firstToken: 3 }), /without a gap/)
+  t.throws(() => segments.append({ ...record, firstToken: 3 }), /must not leave a gap/)
   t.throws(() => segments.append({ ...record, count: 1 }), /exactly `count` frames/)
   t.throws(() => segments.append({ ...record, events: record.events.subarray(1) }), /exactly `count` frames/)
   t.throws(() => segments.append({ ...record, count: 0, events: Buffer.alloc(0) }), /exactly `count` frames/)

@@ -331,7 +331,7 @@ t.test('a replica can present its records as the files of a different layout', a
   const [first] = own!.segments.summaries()
   await t.rejects(
     other!.segments.views.read({ ...first!, recordsCrc: 1 }, 0, 10),
-    /records in the sources differ/
+    /records from the repair sources do not match/
   )
 })
 

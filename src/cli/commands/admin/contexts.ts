@@ -31,7 +31,7 @@ export const registerContext: AdminCommand = {
   name: 'register-context',
   summary: 'create a context',
   description:
-    'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created from the given nodes or, if none are given, from all admin nodes as PRIMARY.',
+    'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created on the given nodes. If no nodes are given, all admin nodes join the new group as PRIMARY.',
   options: [
     CONTEXT_OPTION,
     { flags: '-g, --replication-group <name>', description: 'name of an existing or new replication group' },
@@ -77,7 +77,7 @@ export const convertContext: AdminCommand = {
   name: 'convert-context',
   summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
   description:
-    'The context stays available, and keeps its events, tokens and snapshots. New aggregate events get their position as their sequence number, so sequence numbers will have gaps. Read docs/how-to/migrate-to-axon-framework-5.md first.',
+    'The context stays available, and keeps its events, tokens and snapshots. Each new aggregate event uses its position as its sequence number, so sequence numbers will have gaps. Read docs/how-to/migrate-to-axon-framework-5.md first.',
   options: [CONTEXT_OPTION, YES_OPTION],
   example: 'convert-context -c orders',
   run: async (args, client) => {
@@ -85,7 +85,7 @@ export const convertContext: AdminCommand = {
     await confirmName(
       args,
       context,
-      `Conversion to a DCB context cannot be undone. The sequence numbers of aggregates in ${context} will have gaps. Axon Framework 4 tolerates gaps, but its aggregate cache does so only from version 4.13.2. Clients that compute sequence numbers themselves will get conflicts.`
+      `Conversion to a DCB context cannot be undone. The sequence numbers of aggregates in ${context} will have gaps. Axon Framework 4 tolerates gaps, but its aggregate cache requires version 4.13.2 or later to handle them. Clients that compute sequence numbers themselves will get conflicts.`
     )
     await client.change('PUT', `/v1/context/${encodeURIComponent(context)}/dcb`)
     return `Context ${context} is being converted to a DCB context. This cannot be undone.\nEach node serves DCB calls as soon as it has indexed the existing events; the metric myelin.dcb.index.behind shows how many remain.\n`

@@ -32,7 +32,7 @@ export const registerNode: AdminCommand = {
   name: 'register-node',
   summary: 'add a new node to a cluster',
   description:
-    'Send this command to the new node (-S), which then joins through the existing node given with -h. By default, it joins all contexts as PRIMARY. Their events are replicated in the background after the command returns.',
+    'Send this command to the new node (-S), which then joins through the existing node given with -h. By default, the new node joins all contexts as PRIMARY. Events are replicated to it in the background after the command returns.',
   options: [
     {
       flags: '-h, --internal-host <host>',

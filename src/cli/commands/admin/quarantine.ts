@@ -12,7 +12,7 @@ const OPERANDS = { usage: '<id>', description: 'ID of the entry, as shown by "my
 export const quarantineCommands: readonly AdminCommand[] = [
   {
     name: 'quarantine list',
-    summary: "list a node's quarantined event files, which no replica uses anymore",
+    summary: "list a node's quarantined event files (files that no replica uses anymore)",
     description:
       'The node purges an entry automatically once other members have intact copies of the same events.',
     run: async (_args, client) => {

@@ -13,7 +13,7 @@ export const quorumRecovery: AdminCommand = {
   name: 'continue-alone',
   summary: 'recover from permanent quorum loss, using the data of one surviving node',
   description:
-    'Send this command to the surviving node. It shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read docs/how-to/recover-from-quorum-loss.md first.',
+    'Send this command to the surviving node. The command shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read docs/how-to/recover-from-quorum-loss.md first.',
   options: [
     { flags: '-c, --context <name>', description: 'recover only this context (default: the whole cluster)' },
     {
@@ -69,7 +69,7 @@ function describeOutcome(node: string, replicas: readonly ReplicaSummary[], isCl
 
 export const recoveries: AdminCommand = {
   name: 'recoveries',
-  summary: 'list past quorum-loss recoveries and the events that each preserved',
+  summary: 'list past quorum-loss recoveries and the events that each recovery preserved',
   run: (_args, client) =>
     client.list<RecoveryRecord>(
       '/v1/recoveries',
@@ -80,7 +80,7 @@ export const recoveries: AdminCommand = {
 function formatRecovery({ atMs, by, node, without, lostCluster, contexts }: RecoveryRecord): string {
   const what = lostCluster === undefined ? 'contexts' : `the cluster ${lostCluster}`
   return [
-    `${new Date(atMs).toISOString()} ${node} continued ${what} without ${without.join(', ')}, requested by ${by}\n`,
+    `${new Date(atMs).toISOString()} ${node} recovered ${what} without ${without.join(', ')}, requested by ${by}\n`,
     ...contexts.map(({ name, lastToken }) => `  ${name}: complete up to token ${lastToken}\n`)
   ].join('')
 }

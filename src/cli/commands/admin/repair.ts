@@ -6,9 +6,9 @@ import { describeCorruption } from './scrub.js'
 
 export const repair: AdminCommand = {
   name: 'repair',
-  summary: 'restore events that are corrupt on every replica from a backup, or accept their loss',
+  summary: 'use a backup to repair events that are corrupt on every replica, or accept their loss',
   description:
-    'Nodes repair each other automatically, so you need this command only if no replica has the events intact. Send it to the node that "myelin status" names, and read docs/how-to/repair-corruption.md first. The exit code is 1 if any corruption remains.',
+    'Nodes repair each other automatically, so you need this command only if no replica has an intact copy of the events. Send the command to the node named by "myelin status", and read docs/how-to/repair-corruption.md first. The exit code is 1 if any corruption remains.',
   options: [
     CONTEXT_OPTION,
     {

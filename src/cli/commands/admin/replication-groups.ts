@@ -92,7 +92,7 @@ export const deleteNodeFromReplicationGroup: AdminCommand = {
 export const transferLeadership: AdminCommand = {
   name: 'transfer-leadership',
   summary: 'transfer the leadership of a replication group to another node',
-  description: 'Useful before shutting down a machine, for example. Prints the new leader.',
+  description: 'Use this command before you shut down a machine, for example. Prints the new leader.',
   options: [
     GROUP_OPTION,
     {

@@ -12,7 +12,7 @@ export const scrub: AdminCommand = {
   name: 'scrub',
   summary: 'verify all data on one node now, and repair any corruption',
   description:
-    'Every node scrubs its data continuously in the background. This command runs a full pass at myelin.scrub.rate-max on the node that receives it, and shows the progress. The pass continues if the command is interrupted. The exit code is 1 if any data remains corrupt or unreadable.',
+    'Every node scrubs its data continuously in the background. This command runs a full pass at myelin.scrub.rate-max on the target node, and shows the progress. The pass continues if the command is interrupted. The exit code is 1 if any data remains corrupt or unreadable.',
   options: [
     { flags: '-c, --context <name>', description: 'verify only this context (default: all contexts)' }
   ],

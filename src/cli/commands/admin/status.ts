@@ -40,7 +40,7 @@ async function fetchStatus(client: AdminClient): Promise<Status> {
   if (first === undefined && me.contextNames.length === 0)
     return {
       status: 'CRITICAL',
-      summary: `${me.name} has no contexts; add it to its cluster with register-node. Run init-cluster only to bootstrap a new cluster`
+      summary: `${me.name} has no contexts; add the node to a cluster with register-node. Run init-cluster only to bootstrap a new cluster`
     }
   const summary = (first?.title ?? 'all is well') + (others.length > 0 ? `, and ${others.length} more` : '')
   return { status: STATES[health.severity], summary, ...health }

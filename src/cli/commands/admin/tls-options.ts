@@ -29,7 +29,7 @@ export function describeTlsError(
   url: URL
 ): string | undefined {
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-    return `the server's certificate is not valid for ${url.hostname}; with -S, use a host name that the certificate lists (${message})`
+    return `the server's certificate is not valid for ${url.hostname}; set -S to a host name that is listed in the certificate (${message})`
   if (/^(UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code))
     return "the server's certificate was issued by an unknown CA; specify the CA certificate with --cacert, or skip verification with -i"
   if (/CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/.test(code))

@@ -58,7 +58,7 @@ export class SegmentVersions {
     const old = this.source.segments.segmentForToken(summary.segment)
     assert(
       old.isOffloaded && old.nextToken === summary.nextToken,
-      'only a stub for the same tokens can be replaced by a stub'
+      'a stub can replace only another stub that covers the same tokens'
     )
     await writeStub(this.options.fs, path, summary)
     await this.#replace(old, this.#createStub(summary), path)

@@ -95,7 +95,9 @@ export class SegmentAssembler {
         : this.options.sources.some(({ origin }) => origin === 'named') &&
           (this.#originalHeaders?.value ?? recordsCrc) !== recordsCrc
     if (isForeign)
-      throw new ForeignRecordsError('the records in the sources differ from those of this segment')
+      throw new ForeignRecordsError(
+        'the records from the repair sources do not match the records of this segment'
+      )
     await write(footer)
     return footer
   }

@@ -24,7 +24,7 @@ interface ViewedFiles {
   readonly closing?: AbortSignal
 }
 
-const CHANGED = 'its files have changed in the meantime'
+const CHANGED = "the source's files changed during the read"
 /** Each view holds its footer in memory: 24 KiB per 256 MiB of records, plus the shift table. */
 const VIEWS_MAX = 64
 
@@ -103,7 +103,7 @@ export class VirtualSegments {
 
   async #build(expected: ExpectedSegment): Promise<View> {
     const slices = await this.files.source.slices(expected.segment, expected.nextToken)
-    if (slices === undefined) throw new Error('it does not have the segment')
+    if (slices === undefined) throw new Error('the source does not have the segment')
     const next = new Segment(this.files.fs, '', '', expected.segment, 0)
     const write = async () => this.files.closing?.throwIfAborted()
     // Accept any version of the local files. Their version can be lower than the peer's if a transformation changed the peer's segment but
