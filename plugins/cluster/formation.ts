@@ -103,7 +103,7 @@ async function findTemplate(formation: FormationOptions): Promise<ParsedTemplate
   const template = exists ? await readTemplate(file, String(await readFile(fs, file)), own) : undefined
   if (template !== undefined || (!exists && !settings.isSet(property))) return template
   const reason = exists ? `does not contain the key ${PREFIX}.cluster-template` : 'does not exist'
-  wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct this and restart the node, or form the cluster in another way (see docs/how-to/form-a-cluster.md)`
+  wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct the template and restart the node, or form the cluster in another way (see docs/how-to/form-a-cluster.md)`
   log.warn(wait.unusedTemplate)
   return undefined
 }

@@ -11,7 +11,10 @@ export const MetricJson = Type.Object({
   measurements: Type.Array(
     Type.Object({
       statistic: Type.String({ examples: ['VALUE'] }),
-      value: Type.Unsafe<number | string>({ description: 'A string if it is not finite', examples: [12.5] })
+      value: Type.Unsafe<number | string>({
+        description: 'A number, or a string if the value is not finite',
+        examples: [12.5]
+      })
     })
   ),
   availableTags: Type.Array(Type.Object({ tag: Type.String(), values: Type.Array(Type.String()) }))

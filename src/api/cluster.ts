@@ -13,7 +13,10 @@ const NODE_ADDRESSES = {
 
 export const NodeJson = Type.Object({
   ...NODE_ADDRESSES,
-  connected: Type.Boolean({ description: 'Whether the responding node can reach it', examples: [true] })
+  connected: Type.Boolean({
+    description: 'Whether the responding node can reach this node',
+    examples: [true]
+  })
 })
 export type NodeJson = Infer<typeof NodeJson>
 

@@ -13,7 +13,7 @@ export const ScrubStatus = Type.Object({
   isOverdue: Type.Boolean({
     description: 'Whether the current pass has taken more than twice the scrub interval'
   }),
-  problem: Type.Optional(Type.String({ description: 'A read failure other than corrupt events' })),
+  problem: Type.Optional(Type.String({ description: 'A read error that was not caused by corrupt events' })),
   closed: Type.Array(Type.Object({ context: ContextName, reason: Type.String() }), {
     description: 'Replicas that cannot be scrubbed because they failed to open'
   }),
@@ -31,7 +31,7 @@ export const ScrubStatus = Type.Object({
           { folders: Type.Array(Type.String()), tokens: TokenRanges, lacking: TokenRanges },
           {
             description:
-              'Progress of a repair from directories: `tokens` were found there but could not be stored yet, and `lacking` were not found'
+              'Progress of a repair from directories. `tokens` lists the events that were found but could not be stored yet. `lacking` lists the events that were not found.'
           }
         )
       )
@@ -49,7 +49,7 @@ export const RepairBody = Type.Object(
   },
   {
     description:
-      '`from` is a backup or a directory of event files on this node, either absolute or relative to the backup location. If it contains events that cannot be stored yet, the node keeps using it until `forgetFolders` is set.',
+      '`from` is the path of a backup or a directory of event files on this node. A relative path is resolved against the backup location. If some of its events cannot be stored yet, the node keeps using the directory until a request sets `forgetFolders`.',
     examples: [{ context: 'default', from: '/backups/monday' }]
   }
 )
@@ -92,7 +92,10 @@ export const QuarantineRestoreResult = Type.Object({
   adminNode: Type.Optional(
     Type.Object(
       { host: Type.String(), httpPort: Type.Integer() },
-      { description: 'Where to create the context. Absent if `node` is in `_admin`, or is not in a cluster.' }
+      {
+        description:
+          'The node on which to create the context. Absent if `node` is a member of `_admin` or is not in a cluster.'
+      }
     )
   )
 })

@@ -38,7 +38,7 @@ export class Startup {
       .catch((error: unknown) =>
         log.warn(
           { error },
-          'failed to quarantine files that an earlier release set aside; leaving them in place'
+          'failed to quarantine files that were set aside by an earlier release; leaving them in place'
         )
       )
   }

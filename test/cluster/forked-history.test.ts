@@ -181,7 +181,7 @@ t.test('the finding for a stopped majority offers a remedy for each side', async
       await expectFinding(t, nodes.node(name), {
         ...expected,
         remedy:
-          /To keep the history on b and c: stop a, move its directories aside and keep them, restart b and c, start a empty, and register it again: myelin register-node -S \S+ -h b\. /
+          /To keep the history on b and c: stop a, move its directories aside and keep them, restart b and c, start a with empty directories, and register it again: myelin register-node -S \S+ -h b\. /
       })
     nodes.crash('a')
     for (const name of ['b', 'c']) await nodes.restart(name)
@@ -194,7 +194,7 @@ t.test('the finding for a stopped majority offers a remedy for each side', async
     await stopMajority(nodes)
     await expectFinding(t, nodes.node('c'), {
       remedy:
-        /To keep the history on a: stop all other nodes, move their directories aside and keep them, restart a, run "myelin continue-alone -S \S+", then start the other nodes empty and register them/
+        /To keep the history on a: stop all other nodes, move their directories aside and keep them, restart a, run "myelin continue-alone -S \S+", then start the other nodes with empty directories and register them/
     })
     for (const name of ['b', 'c']) nodes.crash(name)
     const a = await nodes.restart('a')
@@ -364,7 +364,7 @@ t.test(
     await nodes.start('b', copy)
     t.match(await findingOn(a, 'replicaRolledBack', 'default'), {
       severity: 'broken',
-      remedy: /^Stop b, move only its journal away/
+      remedy: /^Stop b, move only its journal directory elsewhere/
     })
     await checkpointed(nodes.node('b'), ADMIN_GROUP)
     const { fs } = nodes.crash('b')

@@ -45,9 +45,9 @@ const CONTEXT_PROPERTIES = [
   ...Object.entries({
     [RETENTION_TIME_PROPERTY]:
       'How long primaries retain events that a SECONDARY also stores, for example 30d.',
-    [DELETES_LAST_COPY_PROPERTY]: `If true, and the context has no SECONDARY, events older than ${RETENTION_TIME_PROPERTY} are permanently deleted on all nodes. That time must then include a unit.`,
+    [DELETES_LAST_COPY_PROPERTY]: `If true, and the context has no SECONDARY, events older than ${RETENTION_TIME_PROPERTY} are permanently deleted on all nodes. The retention time must then include a unit.`,
     [DELETED_EVENTS_PROPERTY]:
-      'What happens when a DCB read or condition reaches deleted events: fail (default), or ignore to treat them as if they had never existed.',
+      'How a DCB read or condition handles deleted events. The default, fail, returns an error; ignore treats the events as if they had never existed.',
     'snapshot.retention-time': `How long primaries retain snapshots. ${NO_EFFECT}`
   }).map(([key, description]) => ({ key, description, updatable: true }))
 ]

@@ -104,7 +104,9 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
       path: '/v1/public/me',
       group: 'Node',
       summary: 'Describe this node',
-      responses: { 200: { description: 'Its settings, contexts and addresses', schema: LocalNodeJson } },
+      responses: {
+        200: { description: "The node's settings, contexts and addresses", schema: LocalNodeJson }
+      },
       handle: ({ rights }) => ({
         json: {
           authentication: options.authentication,
@@ -131,7 +133,7 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
       ...READ,
       path: '/v1/public/license',
       group: 'Node',
-      summary: 'List the available features in the format of a license',
+      summary: 'List the available features, formatted as a license',
       responses: {
         200: {
           description: 'A license that never expires',

@@ -21,7 +21,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
       path: '/v1/quarantine/:id/restore',
       summary: 'Restore a quarantine entry as the event store of a new context',
       details:
-        "Reads all of the entry's files. The context starts with them once it is created with this node as a member.",
+        "Reads all of the entry's files. To use the restored events, create the context afterwards with this node as a member.",
       params: Type.Object({ id: QuarantineId }),
       body: Type.Object(
         { as: Type.String() },

@@ -52,11 +52,12 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
       method: 'POST',
       path: '/v1/recoveries',
       summary: "Recover from a permanent loss of quorum, using this node's replicas",
-      details: 'Events that only the other nodes have are lost. Rejected while a quorum exists.',
+      details:
+        'Events that exist only on other nodes will be lost. The request is rejected if a quorum still exists.',
       body: Type.Object(
         { node: NodeName, cluster: ClusterId, ...Scope.properties },
         {
-          description: '`node` and `cluster` from the preview, and the same scope',
+          description: 'The `node` and `cluster` values from the preview, with the same scope as the preview',
           examples: [{ node: 'node-1', cluster: ClusterId.examples[0] }]
         }
       ),

@@ -42,12 +42,12 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
       path: '/v1/repair',
       summary: 'Repair the corrupt files of a context from a backup, or accept the loss of events',
       details:
-        'With `acceptLoss`, events that no member has intact are replaced by placeholders. This cannot be undone.',
+        'With `acceptLoss`, events that are not intact on any member are replaced by placeholders. This cannot be undone.',
       body: RepairBody,
       responses: {
         200: {
           description:
-            'The files that are still corrupt. `lost` lists the tokens replaced by placeholders; without `acceptLoss`, `repaired` lists those that were repaired.',
+            'The files that are still corrupt. `lost` lists the tokens that were replaced by placeholders. Without `acceptLoss`, `repaired` lists the tokens that were repaired.',
           schema: RepairResult
         }
       },

@@ -54,7 +54,9 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
   const details = [
     ...(others.length > 0 ? [`Event files on ${formatList(others)} are corrupt`] : []),
     ...(missing.length > 0 ? [`Event files on ${formatList(missing)} are missing`] : []),
-    ...(closed.length > 0 ? [`The context is closed on ${formatList(closed)} until they are repaired`] : []),
+    ...(closed.length > 0
+      ? [`The context is closed on ${formatList(closed)} until the files are repaired`]
+      : []),
     ...(problem === undefined ? [] : [`The last repair attempt failed: ${problem}`])
   ]
   if (intact > 0)
@@ -84,7 +86,7 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
     remedy:
       unavailable.length > 0
         ? `Bring ${formatList(unavailable.map(({ node }) => node))} back online, because the events may be intact there. Otherwise ${MANUAL}`
-        : `Repair the events from a backup, or from another node's old directory: ${command} --from DIRECTORY. If there is no such source, accept the loss${supplied ? ' of those that no directory has' : ''}: ${command} --accept-loss`
+        : `Repair the events from a backup, or from another node's old directory: ${command} --from DIRECTORY. If there is no such source, accept the loss${supplied ? ' of the events that were not found in any directory' : ''}: ${command} --accept-loss`
   }
 }
 
@@ -96,14 +98,14 @@ function replacementAdvice({ context, leader, members }: ContextObservation): st
   const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)
   if (stuck === undefined || leader === null) return ''
   const target = `-c ${context} -n ${stuck.node}`
-  return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the others have transformed or deleted these events. In that case, replace the replica: myelin delete-node-from-context ${target}, then myelin add-node-to-context ${target} -r ${stuck.role}`
+  return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the other members have transformed or deleted these events. In that case, replace the replica: myelin delete-node-from-context ${target}, then myelin add-node-to-context ${target} -r ${stuck.role}`
 }
 
 function describeSupply({ node, corrupt }: MemberObservation, unreadable: readonly TokenRange[]): string {
   const { folders, ranges } = corrupt!.supply!
   const lacking = subtractRanges(unreadable, ranges)
   const has = `Tokens ${formatRanges(ranges)} are available in ${formatList(folders)} on ${node}`
-  return `${has}${lacking.length > 0 ? `; ${formatRanges(lacking)} are not` : ''}. Leave those files in place, because --accept-loss recovers the events from them`
+  return `${has}${lacking.length > 0 ? `; ${formatRanges(lacking)} are not available` : ''}. Leave those files in place, because --accept-loss recovers the events from them`
 }
 
 function isReplica({ role }: MemberObservation): boolean {

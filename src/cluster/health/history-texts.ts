@@ -71,7 +71,7 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
   const survivor = facts.nodes.find(({ name }) => winner.nodes.includes(name) && isConnected(name))
   if (survivor === undefined) return `${goal}: start ${formatList(unreachable)}, and check the status again`
   if (!winner.hasQuorum)
-    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${nodeUrl(survivor, facts)}", then start the other nodes empty and register them. In every context, only the data on ${survivor.name} survives`
+    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${nodeUrl(survivor, facts)}", then start the other nodes with empty directories and register them. In every context, only the data on ${survivor.name} survives`
   const names = formatList(loser.nodes)
   const [its, it] = loser.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
   const stopped = winner.nodes.filter(node =>
@@ -84,7 +84,7 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
     `stop ${names}`,
     `move ${its} directories aside and keep them`,
     ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
-    `start ${names} empty`
+    `start ${names} with empty directories`
   ]
   const commands = loser.nodes.map(node => formatRegisterNodeCommand(node, survivor.name, facts))
   return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
@@ -100,8 +100,8 @@ export function describeRollback({ nodes, contexts }: FindingDraft, facts: Clust
   const node = nodes[0]!
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
-    meaning: `It was restored from an older copy, so it may also have lost its votes. ${describeHeads(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
-    remedy: `Stop ${node}, move only its journal away, and start it again. It will keep its events and rejoin as a new member`
+    meaning: `The node was restored from an older copy, so it may also have lost its record of the votes that it cast. ${describeHeads(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
+    remedy: `Stop ${node}, move only its journal directory elsewhere, and restart the node. It will keep its events and rejoin as a new member`
   }
 }
 

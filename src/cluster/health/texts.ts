@@ -52,7 +52,7 @@ function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
   const others = otherClusterNodes.length > 0 ? formatList(otherClusterNodes) : 'other nodes'
   const effect =
     suspendedCluster === undefined
-      ? 'Applications may be appending events to both, and the two histories can never be merged'
+      ? 'Applications may be appending events to both clusters, and the two histories can never be merged'
       : `${node} rejects appends until you decide which cluster to keep`
   const resume =
     suspendedCluster === undefined
@@ -61,7 +61,7 @@ function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
   return {
     title: `Split brain: ${node} and ${others} are in different clusters`,
     meaning: `One cluster lists ${formatList(disputedNodes)} as ${disputedNodes.length === 1 ? 'a member' : 'members'}, although ${disputedNodes.length === 1 ? 'it belongs' : 'they belong'} to the other. ${effect}`,
-    remedy: `Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty ones to rejoin. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, run "myelin unregister-node -n ${disputedNodes[0]}" in the original cluster${resume}`
+    remedy: `Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty directories to rejoin the cluster. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, run "myelin unregister-node -n ${disputedNodes[0]}" in the original cluster${resume}`
   }
 }
 
@@ -146,7 +146,7 @@ function lostReplicas({ contexts, nodes }: FindingDraft, facts: ClusterObservati
   if (holders.length === 0)
     return {
       why: `${lost}, and no other node has one`,
-      remedy: `Keep any remaining data on ${formatList(nodes)}, and restore the directories from a backup, without the journal, or ${LOST_NODES}`
+      remedy: `Keep any remaining data on ${formatList(nodes)}. Then either restore the directories from a backup (excluding the journal), or ${LOST_NODES}`
     }
   const isOne = holders.length === 1
   const remaining = isOne
@@ -259,7 +259,7 @@ function describeDegradation(
   const risk = hasBrokenFinding
     ? `${node} is not fully available`
     : tiered.length > 0 && atRisk.length === 0
-      ? `Appends are not affected, but ${node} is a SECONDARY of ${formatList(tiered)}: offloaded events that only it holds may be unreadable, and the primaries have stopped offloading. Keep its data`
+      ? `Appends are not affected, but ${node} is a SECONDARY of ${formatList(tiered)}. Offloaded events that exist only on that node may be unreadable, and the primaries have stopped offloading. Keep the node's data`
       : describeRisk(atRisk)
   const where = `of ${formatList(contexts)} on ${node}`
   switch (kind) {
@@ -267,15 +267,15 @@ function describeDegradation(
       return {
         title: `No reachable node has all offloaded events of ${formatList(contexts)}`,
         meaning:
-          'Every reachable replica has offloaded some of them. Appends are not affected, but replays and reads of old aggregates may fail',
+          'Every reachable replica has offloaded some of its events. Appends are not affected, but replays and reads of old aggregates may fail',
         remedy:
-          'Bring back a node that has them, or restore their files from a backup (see docs/how-to/set-up-tiered-storage.md)'
+          'Bring back a node that has the offloaded events, or restore the event files from a backup (see docs/how-to/set-up-tiered-storage.md)'
       }
     case 'deletionSuspended':
       return {
         title: `Deletion by age is suspended in ${formatList(contexts)}`,
         meaning: `Expired events are not being deleted, so disk usage keeps growing. ${suspensions(contexts, facts)}`,
-        remedy: 'Fix the cause, and deletion resumes automatically (see docs/how-to/delete-old-events.md)'
+        remedy: 'Fix the cause. Deletion then resumes automatically (see docs/how-to/delete-old-events.md)'
       }
     case 'nodeEmpty':
       return {

@@ -56,7 +56,7 @@ export class AddressRelocator {
     if (nodes.length > 0)
       log.info(
         { file: file.path, nodes },
-        'these nodes will move once they run with their new properties and a quorum is available'
+        'these nodes will move to their new addresses once they are running with the new properties and a quorum is available'
       )
   }
 

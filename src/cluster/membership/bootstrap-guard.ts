@@ -76,7 +76,7 @@ export class BootstrapGuard {
       )
     if (label !== undefined)
       throw new Error(
-        `This node will not bootstrap a cluster, because it has event files of context ${label.name} from cluster ${label.cluster}. Start the other nodes, and it will rejoin them. If there are none, restore its state store and journal, or see docs/how-to/recover-a-data-directory.md`
+        `This node will not bootstrap a cluster, because it has event files of context ${label.name} from cluster ${label.cluster}. Start the other nodes so that this node can rejoin them. If there are no other nodes, restore this node's state store and journal, or see docs/how-to/recover-a-data-directory.md`
       )
     return undefined
   }
@@ -143,7 +143,7 @@ export class BootstrapGuard {
     if (await this.#haltIfUnused()) {
       log.warn(
         { through: this.#caller!.node },
-        'this node bootstrapped a second cluster by mistake; discarding it, since nothing has been stored'
+        'this node bootstrapped a second cluster by mistake; discarding that cluster, which holds no data'
       )
       await discard()
     } else {

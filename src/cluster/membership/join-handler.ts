@@ -50,10 +50,10 @@ export class JoinHandler {
   /** Assigns new member ids to a node that has lost its journal. The node keeps its roles. A removed node cannot rejoin this way. */
   async readmit({ node, member, rulesMax = 1 }: RejoinRequest): Promise<RejoinResponse> {
     const { metadata, isJournalLost } = this.options.admin
-    if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has also lost its journal')
+    if (isJournalLost) throw new ServerError('AXONIQ-2100', 'that node has also lost its journal')
     if (metadata.wasNodeRemoved(node.name, member)) return { member: null }
     if (!metadata.nodes.some(({ name, leaving }) => name === node.name && leaving === undefined))
-      throw new ServerError('AXONIQ-2307', `it does not list ${node.name} as a member`)
+      throw new ServerError('AXONIQ-2307', `that node does not list ${node.name} as a member`)
     const response = await admit(
       { protocol: CLUSTER_PROTOCOL_VERSION, rulesMax, node, contexts: [] },
       this.options
@@ -95,7 +95,7 @@ async function admit(
   if (callerCluster !== undefined && callerCluster !== cluster)
     throw new ServerError(
       'AXONIQ-2306',
-      `${node.name} belongs to another cluster, and event stores are never merged. To join this cluster, start it with new, empty directories. Keep the old ones, because they may hold the only copy of its events`
+      `${node.name} belongs to another cluster, and event stores are never merged. To join this cluster, start the node with new, empty directories. Keep the old ones, because they may hold the only copy of its events`
     )
   const isReplaced = admin.metadata.nodes.some(({ name, disk }) => name === node.name && disk !== node.disk)
   if (callerCluster === undefined && isAutomatic && isReplaced) {

@@ -71,7 +71,7 @@ function planRecordUpdate(
   if (!isSameNodeAddress(recorded, node) && metadata.nodes.length > 1) {
     throw new ServerError(
       'AXONIQ-2500',
-      `This node is registered in the cluster as ${formatNode(recorded)}, but was started as ${formatNode(node)}, so the other nodes cannot reach it. Either restore the previous values of axoniq.axonserver.name, internal-hostname, internal-domain and internal-port, or list the exact new name and address in recovery.json (see docs/how-to/move-nodes.md); neither loses data. If a quorum of the other nodes is running, you can instead unregister ${recorded.name} there and join this node with new, empty directories; keep the old ones until it has caught up. If the quorum is permanently lost, start the node with the most events with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-from-quorum-loss.md)`
+      `This node is registered in the cluster as ${formatNode(recorded)}, but was started as ${formatNode(node)}, so the other nodes cannot reach it. Either restore the previous values of axoniq.axonserver.name, internal-hostname, internal-domain and internal-port, or list the exact new name and address in recovery.json (see docs/how-to/move-nodes.md). Neither option loses data. If a quorum of the other nodes is running, you can instead unregister ${recorded.name} there and join this node with new, empty directories. Keep the old directories until the node has caught up. If the quorum is permanently lost, start the node with the most events with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-from-quorum-loss.md)`
     )
   }
   return matchesRecord(recorded, node) ? undefined : 'describe'

@@ -93,7 +93,7 @@ export class Rejoiner {
     if (member === null) return leave()
     const renewed = withMemberId(position, member)
     if (includesSelf(renewed))
-      throw new Error('the journal is an outdated copy. Move the whole journal directory away')
+      throw new Error('the journal is an outdated copy. Move the whole journal directory elsewhere')
     await admin.resumeWithNewId(renewed, () => consensus.recoveredLog.resumeAt(ADMIN_GROUP, renewed))
     log.info({ through: node, member, before }, 'received a new member id; catching up')
   }

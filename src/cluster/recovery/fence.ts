@@ -82,7 +82,7 @@ export class Fence {
       .catch((error: unknown) =>
         log.error(
           { error },
-          'failed to record that this node is fenced; the next start will have to learn it from a peer'
+          'failed to record that this node is fenced; after a restart, it will not know until a peer tells it'
         )
       )
     throw this.#fencedError(cluster, survivor)
@@ -97,7 +97,7 @@ export class Fence {
   #fencedError(cluster: string, survivor: string): ServerError {
     return new ServerError(
       'AXONIQ-2307',
-      `${survivor} has recovered this cluster from quorum loss without this node, so this node is fenced and must not run with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move its directories aside, start it empty, and register it again. Keep the old directories, because they may hold events that the survivor lacks (see docs/how-to/recover-from-quorum-loss.md)`
+      `${survivor} has recovered this cluster from quorum loss without this node, so this node is fenced and must not run with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move this node's directories aside, start it with empty directories, and register it again. Keep the old directories, because they may hold events that the survivor lacks (see docs/how-to/recover-from-quorum-loss.md)`
     )
   }
 }

@@ -66,12 +66,12 @@ export function recoveryWarnings(comparison: ReplicaComparison): string[] {
     ...about(
       stopped,
       names =>
-        `This node has a stopped replica of ${names}. It stays stopped until its files are repaired, and after the recovery the other nodes can no longer help with that.`
+        `This node has a stopped replica of ${names}. The replica stays stopped until its files are repaired. After the recovery, they can no longer be repaired from the other nodes.`
     ),
     ...about(
       corrupt,
       names =>
-        `This node has corrupt events in ${names}. Let it repair them first, or choose a survivor whose events are intact.`
+        `This node has corrupt events in ${names}. Wait until the node has repaired them, or choose a survivor whose events are intact.`
     ),
     ...about(
       contexts.filter(name => !own.has(name) && !stopped.includes(name)),
@@ -90,7 +90,7 @@ export function recoveryWarnings(comparison: ReplicaComparison): string[] {
     ...about(
       namesOf(replicas.filter(replica => replica.isJournalLost)),
       names =>
-        `The journal of ${names} is lost. Any later events in the event files will be recovered as well.`
+        `The journal of ${names} is lost. If the event files contain later events, those events will also be recovered.`
     )
   ]
 }

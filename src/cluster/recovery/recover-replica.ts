@@ -30,7 +30,7 @@ export async function recoverReplica(
   else return false
   log.warn(
     { context: name, lastToken: eventStore.knownHead(name) - 1 },
-    "recovered a context from this node's replica; events that only other nodes had are lost"
+    "recovered a context from this node's replica; events that existed only on other nodes are lost"
   )
   await eventStore.checkpointer.advanceTo(group, consensus.status(group)?.applied ?? 0)
   return true

@@ -85,13 +85,13 @@ export async function assignNewClusterId(
     })
   log.warn(
     { cluster, by: decision.by },
-    'recovered the cluster with this node as its only member; data that only other nodes had is lost, and they cannot rejoin with their data'
+    'recovered the cluster with this node as its only member; data that existed only on other nodes is lost, and those nodes cannot rejoin with their old data'
   )
   const contexts = before.filter(name => admin.metadata.find(name) === undefined)
   if (contexts.length > 0)
     log.warn(
       { contexts },
-      'only other nodes have the events of these contexts; keep their directories (see docs/how-to/recover-from-quorum-loss.md)'
+      'the events of these contexts exist only on other nodes; keep the directories of those nodes (see docs/how-to/recover-from-quorum-loss.md)'
     )
 }
 

@@ -103,7 +103,8 @@ export class ClusterRepair {
       supply: reportedSupply(segments.flatMap(({ supply }) => supply ?? []))
     }))
     const scrubProblem =
-      problem ?? (isOverdue ? 'the current pass has taken more than twice myelin.scrub.interval' : undefined)
+      problem ??
+      (isOverdue ? 'the current pass has taken more than twice as long as myelin.scrub.interval' : undefined)
     return corrupt.length === 0 && scrubProblem === undefined ? undefined : { corrupt, scrubProblem }
   }
 
@@ -182,7 +183,8 @@ export class ClusterRepair {
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
       excludeForked: async () => {
         if (consensus.status(context.group)?.fork !== undefined)
-          for (const member of records) member.failure ??= "this node's history has forked from it"
+          for (const member of records)
+            member.failure ??= "that node's history conflicts with this node's history"
         await Promise.all(records.map(member => member.excludeIfForked()))
       },
       check: async ranges =>

@@ -135,7 +135,7 @@ export class ClusterClock {
     if (clocks !== '' && clocks !== this.#outliers)
       this.options.log.warn(
         { clocks },
-        'clock skew detected; deletion by age ignores the outlying clocks, but they should be corrected'
+        'clock skew detected; correct the skewed clocks, which deletion by age is ignoring for now'
       )
     this.#outliers = clocks
   }

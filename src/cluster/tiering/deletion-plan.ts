@@ -55,7 +55,7 @@ export function planDeletion(facts: DeletionPlanInput): DeletionStep {
   if (time.steadyMs < stabilityWindowMs(retentionMs))
     return time.hasJumped
       ? suspend(
-          'the clock has jumped. Verify that it is correct; deletion resumes once it has been stable for an hour, or for the retention time if that is shorter'
+          'the clock has jumped. Verify that the time is correct. Deletion resumes once the clock has been stable for an hour, or for the retention time if that is shorter'
         )
       : { kind: 'wait' }
   const marking = facts.hasMarked ? undefined : dueMarking(facts, time.latestMs)
@@ -63,7 +63,7 @@ export function planDeletion(facts: DeletionPlanInput): DeletionStep {
   if (oldestMark === undefined) return { kind: 'wait' }
   if (oldestMark.atMs > time.latestMs + CLOCK_TOLERANCE_MS)
     return suspend(
-      `the oldest events are dated ${new Date(oldestMark.atMs).toISOString()}, which is in the future. Correct the clocks if they are behind; otherwise the retention time counts from that date`
+      `the oldest events are dated ${new Date(oldestMark.atMs).toISOString()}, which is in the future. Correct the clocks if they are behind. Otherwise, the retention time is measured from that date`
     )
   const isExpired =
     time.earliestMs - oldestMark.atMs >= retentionMs && facts.policyAgeMs >= stabilityWindowMs(retentionMs)

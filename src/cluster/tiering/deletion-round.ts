@@ -122,7 +122,7 @@ export class DeletionRound {
     const { replica } = this.input
     const deletion = await this.#calls.prepareDeletion(before).catch((cause: unknown) => {
       throw new Error(
-        `the expired events cannot be read, so their tags cannot be recorded: ${reasonOf(cause)}. If they are permanently lost, delete them without reading: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS_PROPERTY}=ignore`,
+        `the expired events cannot be read, so their tags cannot be recorded: ${reasonOf(cause)}. If they are permanently lost, allow deletion without reading them: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS_PROPERTY}=ignore`,
         { cause }
       )
     })

@@ -114,13 +114,15 @@ async function requireVolume({ metadata, eventStore }: ComponentOptions): Promis
   for (const name of eventStore.corruptContexts.keys()) {
     const record = metadata().find(name)
     if (record !== undefined && (await eventStore.lacksDirectory(record)))
-      throw new Error(`the directory of context ${name} is missing there, so its volume may not be mounted`)
+      throw new Error(
+        `the directory of context ${name} is missing on that node, so its volume may not be mounted`
+      )
   }
 }
 
 function runningReplica(options: ComponentOptions, context: ContextKey): ReplicaView {
   const replica = ReplicaView.of(options, context)
-  if (replica === undefined) throw new Error('the context is not running there')
+  if (replica === undefined) throw new Error('the context is not running on that node')
   return replica
 }
 

@@ -41,7 +41,7 @@ t.test('the last intact copy is kept, and can be restored with its snapshots', a
   )
   corrupt(tiered.nodes.node('b').disk)
   await tiered.admin.removeMember(CONTEXT, 'a')
-  const { id } = await untilRetained(tiered, 'a', /too few members have tokens 0 to \d+ intact/)
+  const { id } = await untilRetained(tiered, 'a', /too few members have an intact copy of tokens 0 to \d+/)
 
   await t.rejects(a.cluster.quarantine.restore(id, CONTEXT), { code: 'AXONIQ-1304' })
   await t.rejects(a.cluster.quarantine.restore('../orders', 'again'), { code: 'AXONIQ-1302' })

@@ -77,7 +77,7 @@ export class InitialStoreSelector {
     if (candidates.length <= 1) return found
     throw new ServerError(
       'AXONIQ-2311',
-      `Context ${name} could be initialised from more than one store: ${candidates.join(', and ')}. Nothing was changed: send the request to the node whose restored store you want, or move the unwanted ${name}.from.backup directories away`
+      `Context ${name} could be initialised from more than one store: ${candidates.join(', and ')}. Nothing was changed: send the request to the node whose restored store you want, or move the unwanted ${name}.from.backup directories elsewhere`
     )
   }
 

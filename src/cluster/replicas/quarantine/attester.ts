@@ -84,7 +84,7 @@ export class Attester {
     const { self, members = [] } = this.options.consensus.membershipOf(record.group) ?? {}
     const own = fullHistoryMembers(this.options.metadata().membersOf(record)).find(({ id }) => id === self)
     if (own === undefined || !members.some(({ id }) => id === self))
-      throw new Error('it is not a member that must retain all events')
+      throw new Error('its role does not require it to retain all events')
     return own
   }
 

@@ -69,7 +69,7 @@ export class QuarantineManager {
       )
       .map(({ context, id }) => ({
         context,
-        reason: `it no longer exists, but quarantine entry ${id} may still hold its events. Purge or restore that entry with "myelin quarantine"`
+        reason: `the context no longer exists, but quarantine entry ${id} may still hold its events. Purge or restore that entry with "myelin quarantine"`
       }))
   }
 
@@ -231,7 +231,7 @@ export class QuarantineManager {
       if (outcome === 'preserve') return PRESERVED
       if ('missing' in outcome) {
         state.doubtful = range
-        return `too few members have tokens ${range.from} to ${range.to - 1} intact (${outcome.missing})`
+        return `too few members have an intact copy of tokens ${range.from} to ${range.to - 1} (${outcome.missing})`
       }
       attested.push(outcome)
     }

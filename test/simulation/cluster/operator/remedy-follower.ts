@@ -89,7 +89,7 @@ export class RemedyFollower {
     }
     const [, corrupt, holder] = /myelin repair -c (\S+) -S http:\/\/(\w+):\d+ --from/.exec(remedy) ?? []
     if (holder !== undefined) return this.#repairFromOldDisk(world.machine(holder), corrupt!)
-    const [, rolledBack] = /^Stop (\w+), move only its journal away/.exec(remedy) ?? []
+    const [, rolledBack] = /^Stop (\w+), move only its journal directory elsewhere/.exec(remedy) ?? []
     if (rolledBack !== undefined) {
       const machine = world.machine(rolledBack)
       demand(
