@@ -11,7 +11,7 @@ export function accessMetrics(control: AccessControl, { passwords }: AccessAdmin
       yield gauge('myelin.access.authenticators.pending', 'Authenticator requests in progress', chain.pending)
       yield gauge(
         'myelin.access.authenticators.waiting',
-        'Calls waiting for an authenticator request that is already in progress',
+        'Calls waiting for the result of an authenticator request that another call started',
         waiting.total
       )
       yield gauge('myelin.access.authenticators.remembered', 'Cached authenticator results', size)

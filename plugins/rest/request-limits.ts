@@ -91,7 +91,7 @@ export class RequestLimits {
           socket,
           clock,
           '429 Too Many Requests',
-          'Too many request bodies are being received; try again later'
+          'The server is receiving too many request bodies at once. Try again later'
         )
     }
     const release = () => {

@@ -197,7 +197,7 @@ export class AccessControl implements AccessGate {
       { user: name, operation, context },
       required.length === 0
         ? `${name} has no role in context ${context}`
-        : `${name} is not authorized for ${operation} in context ${context}: it requires role ${required.join(' or ')}`
+        : `${name} is not authorized for ${operation} in context ${context}: the operation requires role ${required.join(' or ')}`
     )
   }
 

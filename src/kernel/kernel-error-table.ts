@@ -10,19 +10,19 @@ export const KERNEL_ERRORS = {
   KERNEL_CONFIGURATION: {
     title: 'The configuration is invalid',
     message: '{problems}',
-    remedy: 'Fix it, then verify it with: myelin config check'
+    remedy: 'Fix the configuration, then verify it with: myelin config check'
   },
   KERNEL_PLUGIN_NOT_FOUND: {
     title: 'A plugin was not found',
     message: 'Plugin {plugin} was not found. Searched: {locations}.',
     remedy:
-      'Check its name in myelin.plugins, install the package in the working directory, or add its parent directory to myelin.plugin-path.'
+      "Check the plugin's name in myelin.plugins, install the package in the working directory, or add the plugin's parent directory to myelin.plugin-path."
   },
   KERNEL_PLUGIN_EMPTY: {
     title: 'The entry file of a plugin is missing',
     message: 'Plugin {plugin} has no code to load: {file} does not exist.',
     remedy:
-      'Set the entry file in its package.json with "myelin": { "plugin": "./index.js" }, or build the plugin first.'
+      'Set the entry file in the plugin\'s package.json with "myelin": { "plugin": "./index.js" }, or build the plugin first.'
   },
   KERNEL_PLUGIN_PACKAGE: {
     title: 'The package.json of a plugin is invalid',
@@ -32,7 +32,7 @@ export const KERNEL_ERRORS = {
   KERNEL_PLUGIN_PEER_MISSING: {
     title: 'A peer dependency of a plugin is missing',
     message: 'Plugin {plugin} requires the package {peer}, which cannot be resolved from {directory}.',
-    remedy: 'Install it in that directory: npm install {peer}'
+    remedy: 'Install the package in that directory: npm install {peer}'
   },
   KERNEL_PLUGIN_SYNTAX: {
     title: 'A plugin has a syntax error',
@@ -44,7 +44,7 @@ export const KERNEL_ERRORS = {
     title: 'A plugin failed to load',
     message: 'Plugin {plugin} failed to load from {file}: {reason}.',
     remedy:
-      'Fix the plugin or remove it from myelin.plugins; myelin start --explain shows the stack trace. A plugin should do its work in start(), not at import time.'
+      'Fix the plugin or remove it from myelin.plugins. To see the stack trace, run "myelin start --explain". A plugin should do its work in start(), not at import time.'
   },
   KERNEL_PLUGIN_EXPORT: {
     title: 'A plugin has no default export',
@@ -64,23 +64,23 @@ export const KERNEL_ERRORS = {
   KERNEL_PLUGIN_DUPLICATE: {
     title: 'Two plugins have the same name',
     message: 'Two plugins are named {plugin}: {first} and {second}.',
-    remedy: 'Remove one of them from myelin.plugins.'
+    remedy: 'Remove one of the two plugins from myelin.plugins.'
   },
   KERNEL_PLUGIN_CYCLE: {
     title: 'Plugins have a circular dependency',
     message: 'The plugins have a circular dependency: {cycle} ({reasons}).',
     remedy:
-      'Break the cycle: remove one of them from myelin.plugins, or have it look up the service later as an optional dependency.'
+      'Remove one of these plugins from myelin.plugins, or change one of them to look up the service later, as an optional dependency.'
   },
   KERNEL_SERVICE_MISSING: {
     title: 'A plugin requires a service that no plugin provides',
     message: 'Plugin {plugin} requires the service {service}, but no loaded plugin provides it.',
-    remedy: 'Add a plugin that provides it to myelin.plugins.'
+    remedy: 'Add a plugin that provides the service to myelin.plugins.'
   },
   KERNEL_SERVICE_AMBIGUOUS: {
     title: 'Several plugins provide the same service',
     message: 'The service {service} is provided by {plugins}.',
-    remedy: 'Choose one, for example: myelin.services.{service}={first}'
+    remedy: 'Choose one provider, for example: myelin.services.{service}={first}'
   },
   KERNEL_SERVICE_CHOICE: {
     title: 'The plugin selected for a service does not provide it',
@@ -112,7 +112,7 @@ export const KERNEL_ERRORS = {
     title: 'A requested service is not bound',
     message: 'The service {service} is not bound.',
     remedy:
-      'List it in "requires" so that its absence is detected at startup, or list it in "optional" and look it up with find().'
+      'List the service in "requires" to detect this at startup. If the service is optional, list it in "optional" and look it up with find().'
   },
   KERNEL_SERVICE_CIRCULAR: {
     title: 'Service factories have a circular dependency',
@@ -128,7 +128,7 @@ export const KERNEL_ERRORS = {
     title: 'A plugin failed to register',
     message: 'Plugin {plugin} failed to register: {reason}.',
     remedy:
-      'Fix the plugin or its properties, or remove it from myelin.plugins; myelin start --explain shows the stack trace.'
+      'Fix the plugin or its properties, or remove it from myelin.plugins. To see the stack trace, run: myelin start --explain'
   },
   KERNEL_START_FAILED: {
     title: 'A plugin failed to start',

@@ -198,8 +198,9 @@ export class Kernel {
     const log = this.logging.logger.child({ logger: 'io.axoniq.axonserver.config' })
     for (const warning of [...warnings, ...this.selection.warnings]) log.warn(warning)
     for (const note of notes) log.info(note)
-    if (otherKeys.length > 0) log.debug({ keys: otherKeys }, 'ignoring configuration keys of other programs')
+    if (otherKeys.length > 0)
+      log.debug({ keys: otherKeys }, 'ignoring configuration keys that belong to other programs')
     for (const { name } of this.selection.replaced)
-      this.log.info({ plugin: name }, 'skipping plugin that another plugin replaces')
+      this.log.info({ plugin: name }, 'skipping plugin because another plugin replaces it')
   }
 }

@@ -58,7 +58,8 @@ t.test('identifies a caller by its token, and authorizes it by its roles', async
   control.check(identity, 'APPEND_EVENT', 'orders')
   t.throws(() => control.check(identity, 'APPEND_EVENT', 'bills'), {
     code: 'AXONIQ-1001',
-    message: /shop is not authorized for APPEND_EVENT in context bills: it requires role PUBLISH_EVENTS or/
+    message:
+      /shop is not authorized for APPEND_EVENT in context bills: the operation requires role PUBLISH_EVENTS or/
   })
   t.same(Object.fromEntries(control.refusals), { 'no token': 1, 'unknown token': 1, 'missing role': 1 })
   control.check(control.identify({ token: 's', from: 'x' }) as Identity, 'CREATE_CONTEXT', undefined)

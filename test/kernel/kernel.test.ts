@@ -134,7 +134,7 @@ t.test('a replaced plugin is neither registered nor started, and this is logged'
   const plugins = [provider('old'), provider('new')]
   const kernel = await TestKernel.start({ plugins, properties: { 'myelin.services.Engine': 'new' } })
   t.equal(kernel.services.get(Engine), 'new')
-  t.match(kernel.log, [{ message: 'skipping plugin that another plugin replaces', plugin: 'old' }])
+  t.match(kernel.log, [{ message: 'skipping plugin because another plugin replaces it', plugin: 'old' }])
   await kernel.stop()
   t.same(events, ['start new', 'stop new'])
 })

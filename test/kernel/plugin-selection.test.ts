@@ -114,7 +114,8 @@ t.test('two providers of one service are an error until a property chooses one',
   ]
   t.throws(() => order(plugins), {
     code: 'KERNEL_SERVICE_AMBIGUOUS',
-    message: /service A is provided by mine and theirs. Choose one, for example: myelin.services.A=mine/
+    message:
+      /service A is provided by mine and theirs. Choose one provider, for example: myelin.services.A=mine/
   })
   t.same(order(plugins, { A: 'theirs' }), ['theirs', 'user'])
   t.same(order(plugins, { a: 'mine' }), ['mine', 'user'], 'environment variables are not case-sensitive')

@@ -3,7 +3,7 @@ import { BadRequest } from '../../../src/wire/index.js'
 import type { IncomingRequest } from '../incoming-request.js'
 
 export const CROSS_ORIGIN_MESSAGE =
-  'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
+  'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header. Configure the proxy to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
 
 /**
  * GET operations that need the same protection as mutations. They transfer leadership, create a backup, or start a search. A search is

@@ -84,7 +84,9 @@ function namedContexts(request: IncomingRequest): readonly string[] | undefined 
     values.filter(name => typeof name === 'string').filter(name => name !== '' && name !== 'null')
   )
   if (named.size > 1)
-    throw new BadRequest(`The request names conflicting contexts, ${[...named].join(' and ')}: send only one`)
+    throw new BadRequest(
+      `The request specifies conflicting contexts (${[...named].join(' and ')}). Specify only one`
+    )
   const [list] = named
   return list?.split(',').map(name => name.trim())
 }

@@ -22,7 +22,7 @@ export function checkHostHeader(headers: IncomingHttpHeaders, allowedHosts: read
     allowed.startsWith('*') ? name.endsWith(allowed.slice(1)) : name === allowed
   if ([...PRIVATE_DOMAINS, ...allowedHosts].map(normalizeHost).some(matches)) return
   throw new BadRequest(
-    `Access control is disabled, so this node serves browsers only under known host names. If ${name} is a name of this node or its proxy, add it to myelin.http.allowed-hosts. HTTPS and IP addresses always work (docs/how-to/run-behind-a-proxy.md).`,
+    `Access control is disabled, so this node accepts browser requests only for known host names. If ${name} is a name of this node or its proxy, add it to myelin.http.allowed-hosts. HTTPS and IP addresses always work (docs/how-to/run-behind-a-proxy.md).`,
     403
   )
 }

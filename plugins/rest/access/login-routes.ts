@@ -95,7 +95,7 @@ export function currentUserRoute(): HttpRoute {
     method: 'GET',
     path: '/v1/public/user',
     operation: 'AUTHENTICATED',
-    summary: 'Describe the caller',
+    summary: 'Get the current user',
     responses: {
       200: {
         description: 'The response is empty if access control is off',

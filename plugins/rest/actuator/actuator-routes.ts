@@ -36,7 +36,10 @@ export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
     path: options.basePath,
     summary: 'List the exposed endpoints',
     responses: {
-      200: describeActuatorResponse('The links by name', Type.Object({ _links: Type.Dictionary(Link) }))
+      200: describeActuatorResponse(
+        'Links to the endpoints, keyed by name',
+        Type.Object({ _links: Type.Dictionary(Link) })
+      )
     },
     handle(request) {
       const base = `${request.protocol}://${request.host}${requestPath(request)}`

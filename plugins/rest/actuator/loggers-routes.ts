@@ -22,7 +22,7 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Http
       ...COMMON,
       path: `${basePath}/loggers`,
       summary: 'List the log levels',
-      responses: { 200: describeActuatorResponse('The levels by logger', LoggersJson) },
+      responses: { 200: describeActuatorResponse('The log levels, keyed by logger name', LoggersJson) },
       handle(request) {
         const loggers = Object.fromEntries(
           [...logging.levels()].map(([name, level]) => [name, describe(level)])

@@ -54,7 +54,10 @@ export function swaggerRoutes(): HttpRoute[] {
       ...COMMON,
       path: '/swagger-ui/index.html',
       summary: 'Show Swagger UI',
-      responses: { 200: HTML_PAGE, 302: { description: 'Redirects a browser that is not logged in' } },
+      responses: {
+        200: HTML_PAGE,
+        302: { description: 'Redirects to the login page if the user is not logged in' }
+      },
       handle: () => ({
         type: 'text/html; charset=utf-8',
         headers: { 'Content-Security-Policy': POLICY },

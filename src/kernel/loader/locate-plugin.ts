@@ -54,7 +54,7 @@ function locateBuiltIn(specifier: string, builtIn: string): LocatedPlugin | unde
 function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPaths): LocatedPlugin {
   if (!isPackageName(specifier))
     throw notFound(specifier, [
-      'nothing, as it is neither a path nor a valid package name (a relative path must start with ./)'
+      'nowhere, because the name is neither a path nor a valid package name (a relative path must start with ./)'
     ])
   const candidates = [
     ...withAncestors(cwd).map(directory => join(directory, 'node_modules', specifier)),

@@ -19,7 +19,7 @@ export function readPluginList(written: readonly string[]): PluginList {
     const name = entry.replace(/^[+-]\s*/, '')
     if (!entry.startsWith('-')) entries.add(name)
     else if (!entries.delete(name)) {
-      const problems = `myelin.plugins removes ${name}, which is not one of ${[...entries].join(', ')}.`
+      const problems = `myelin.plugins tries to remove ${name}, which is not one of ${[...entries].join(', ')}.`
       throw new KernelError('KERNEL_CONFIGURATION', { problems })
     }
   }
@@ -33,6 +33,6 @@ function explicitList(entries: readonly string[]): PluginList {
   const alternative = added.length === 0 ? 'remove the property' : `set myelin.plugins=${added.join(',')}`
   return {
     entries,
-    advice: `myelin.plugins omits built-in plugins: add ${omitted.join(',')} to it, or ${alternative} to load all of them. To omit one on purpose, list it as -${omitted[0]}.`
+    advice: `myelin.plugins omits built-in plugins: add ${omitted.join(',')} to the list, or ${alternative} to load all built-in plugins. To omit a plugin on purpose, prefix its name with a minus sign, as in -${omitted[0]}.`
   }
 }

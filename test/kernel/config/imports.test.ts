@@ -140,7 +140,7 @@ const REFUSED: readonly Row<RegExp>[] = [
     'a profile activated by another profile',
     { 'axonserver-prod.properties': 'spring.profiles.include=tls' },
     { SPRING_PROFILES_ACTIVE: 'prod' },
-    /The profile tls is activated from/
+    /The profile tls cannot be activated from/
   ]
 ]
 

@@ -7,7 +7,7 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   text(
     '.autocluster.first',
     null,
-    "Internal `host[:port]` of the node that bootstraps the cluster. Use the same value on all nodes. It must match that node's `internal-hostname` (or `hostname`, if that is unset) and `internal-port`. Every other node that starts without data joins the cluster through it."
+    "Internal `host[:port]` of the node that bootstraps the cluster. Use the same value on all nodes. The value must match that node's `internal-hostname` (or `hostname`, if that is unset) and `internal-port`. Every other node that starts without data joins the cluster through that node."
   ),
   list(
     '.autocluster.contexts',
@@ -56,7 +56,7 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   flag(
     '.cluster.auto-balancing',
     true,
-    'Rebalance clients automatically, by moving them to nodes that have fewer clients or better matching tags.'
+    "Automatically move clients to nodes that have fewer clients or that better match the clients' tags."
   ),
   duration(
     '.cluster.balancing-rate',
@@ -106,7 +106,7 @@ function flowControl(kind: 'command' | 'query') {
     int(
       `${prefix}.new-permits-threshold`,
       5000,
-      `A node's ${kind} permits are refilled when only this many remain.`,
+      `Number of remaining ${kind} permits at which a node is granted more.`,
       {
         min: 0,
         aliases: [`${prefix}.threshold`]
@@ -152,7 +152,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
   duration(
     '.heartbeat-timeout',
     300,
-    'Heartbeat interval: the leader sends a heartbeat to a follower after this long without any other message to it.',
+    'Heartbeat interval. The leader sends a heartbeat to any follower that it has sent nothing to for this long.',
     {
       min: 1
     }
@@ -160,7 +160,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
   duration(
     '.min-election-timeout',
     1000,
-    'Lower bound of the election timeout, the time without a message from the leader after which a follower starts an election.',
+    'Lower bound of the election timeout. A follower starts an election if it receives nothing from the leader within the timeout.',
     {
       min: 1
     }
@@ -190,7 +190,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
   int(
     '.max-entries-per-batch',
     10,
-    'Maximum number of entries sent to one follower before moving on to the next.',
+    'Maximum number of entries that the leader sends to one follower before it serves the next follower.',
     {
       noEffect: 'Batches are limited by size in bytes.'
     }
@@ -198,7 +198,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
   int(
     '.max-replication-round',
     10,
-    'Maximum number of replication rounds in which a new member must catch up with the leader. If it does not, adding the member fails.',
+    'Maximum number of replication rounds that a new member may take to catch up with the leader. After that, the attempt to add the member fails.',
     {
       min: 1
     }

@@ -28,12 +28,12 @@ export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', 
   duration(
     '.new-permits-timeout',
     120_000,
-    'An event stream is closed after this long without permits from its client.'
+    'An event stream is closed if its client grants no permits for this long.'
   ),
   duration(
     '.event-processor-permits-check',
     2000,
-    'Interval between checks for event streams without permits.',
+    'Interval between checks for event streams that have run out of permits.',
     {
       noEffect: 'Each stream has its own timer.'
     }
@@ -166,7 +166,7 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Propert
       ? durationList(
           '.retention-time',
           '7d',
-          'How long `PRIMARY` nodes retain events before offloading them to a `SECONDARY` (tiered storage). Applies to contexts that have a `SECONDARY` and no `event.retention-time` of their own. Multiple values are added up.'
+          'How long `PRIMARY` nodes retain events before offloading them to a `SECONDARY` (tiered storage). Applies to contexts that have a `SECONDARY` and no `event.retention-time` of their own. If several durations are listed, their sum is used.'
         )
       : durationList('.retention-time', '7d', `How long ${kind}s stay in each storage tier.`, tiers),
     choice('.index-format', INDEX_FORMATS, null, `Index type for ${kind}s.`, {

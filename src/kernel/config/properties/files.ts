@@ -25,7 +25,7 @@ export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', 
   path('.pid-file-location', '.', 'Directory for the PID file, `AxonIQ.pid`.'),
   path('.replication.log-storage-folder', './log', 'Directory for the journal (the replication log).', {
     defaultText:
-      '`_journal` under `axoniq.axonserver.controldb-path`, so that one volume can hold all data, or `./log` if that directory already exists'
+      '`./log` if that directory already exists, otherwise `_journal` under `axoniq.axonserver.controldb-path` (so that one volume can hold all data)'
   }),
   path(
     '.accesscontrol.token-dir',

@@ -36,7 +36,7 @@ export const FRAMEWORK_PROPERTIES = group('HTTP server and Spring settings', 'sp
   list(
     '.config.import',
     null,
-    'Additional files or directories to read. They override the file that imports them.'
+    'Additional files or directories to read. Imported properties override those of the importing file.'
   ),
   text(
     '.config.name',

@@ -15,7 +15,12 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   ),
   int('.initial-nr-of-permits', 1000, 'Initial number of permits of a client.', CLIENT_SIDE),
   int('.nr-of-new-permits', 500, 'Number of permits that a client grants in each refill.', CLIENT_SIDE),
-  int('.new-permits-threshold', 500, 'A client grants more permits when only this many remain.', CLIENT_SIDE),
+  int(
+    '.new-permits-threshold',
+    500,
+    'Number of remaining permits at which a client grants more.',
+    CLIENT_SIDE
+  ),
   duration(
     '.instruction.result.timeout',
     10,
@@ -115,7 +120,7 @@ export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
   duration(
     '.client-heartbeat-timeout',
     5000,
-    'A client that has been sending heartbeats is disconnected after this long without one.',
+    'How long the server waits for the next heartbeat before it disconnects a client. Applies only to clients that send heartbeats.',
     {
       min: 1
     }
@@ -247,7 +252,7 @@ export const MANAGEMENT_PROPERTIES = group('Actuator', 'management', [
     '.endpoint.health.show-details',
     ['always', 'never', 'when-authorized'],
     'always',
-    'When `/actuator/health` includes the details of its components.'
+    'Controls when `/actuator/health` shows the details of each component.'
   ),
   int(
     '.endpoint.health.status.http-mapping.<status>',

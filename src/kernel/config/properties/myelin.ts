@@ -73,25 +73,25 @@ export const MYELIN_PROPERTIES = [
     text(
       '.cluster.continue-alone',
       null,
-      'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. This node then continues that cluster as its only member. See [Recover from quorum loss](../how-to/recover-from-quorum-loss.md).'
+      'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. If set, this node becomes the only member of that cluster. See [Recover from quorum loss](../how-to/recover-from-quorum-loss.md).'
     ),
     list(
       '.autocluster.peers',
       null,
-      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it is not in one. This prevents split brain. See [Form a cluster](../how-to/form-a-cluster.md).'
+      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it does not already belong to a cluster. This prevents split brain. See [Form a cluster](../how-to/form-a-cluster.md).'
     )
   ]),
   ...group('Replication', 'myelin', [
     duration(
       '.raft.commit-notice-delay',
       '2ms',
-      'How long a leader waits to piggyback a new commit index on the next append. If there is no append in that time, it notifies the followers in a separate message.',
+      'How long a leader waits to piggyback a new commit index on the next append. If there is no append in that time, the leader notifies the followers in a separate message.',
       { min: 0 }
     ),
     duration(
       '.raft.leader-balance-interval',
       '10s',
-      'Interval at which a node rebalances leadership. If it leads more than two replication groups above its fair share, it transfers a quarter of the excess. `0` disables rebalancing.',
+      'Interval at which a node rebalances leadership. A node that exceeds its fair share by more than two replication groups transfers leadership of a quarter of the excess groups. `0` disables rebalancing.',
       { min: 0 }
     ),
     dataSize(
@@ -110,7 +110,7 @@ export const MYELIN_PROPERTIES = [
     dataSize(
       '.messaging.held-bytes-max',
       '256MB',
-      'Memory limit for commands in progress. Queries and subscription queries each have a separate limit of the same size. The last quarter is reserved for small messages.',
+      'Memory limit for commands in progress. Queries and subscription queries each have a separate limit of the same size. The last quarter of each limit is reserved for small messages.',
       { min: 1 }
     ),
     choice(
@@ -187,12 +187,12 @@ export const MYELIN_PROPERTIES = [
     flag(
       '.event.take-over-unknown',
       false,
-      'Let a context adopt event files in its directory that neither the state store nor the journal has a record of. See [Recover a data directory](../how-to/recover-a-data-directory.md).'
+      'Let a context adopt the event files in its directory even if they are unknown to both the state store and the journal. See [Recover a data directory](../how-to/recover-a-data-directory.md).'
     ),
     dataSize(
       '.event.unwritten-bytes-max',
       '64MB',
-      'Maximum size of applied events buffered in memory before they are written to their segments. At the limit, appends wait (backpressure), or are rejected if the disk is full.',
+      'Size of the memory buffer for events that have been applied but not yet written to their segments. At the limit, appends wait (backpressure). If the disk is also full, they are rejected.',
       {
         min: 1
       }
@@ -219,7 +219,7 @@ export const MYELIN_PROPERTIES = [
     int(
       '.search.rows-max',
       100_000,
-      'Maximum number of groups in a search, and the highest limit that a query may specify.',
+      'Maximum number of groups that a search may produce. This is also the highest row limit that a query may specify.',
       {
         min: 1
       }
@@ -227,7 +227,7 @@ export const MYELIN_PROPERTIES = [
     int(
       '.search.waiting-rows-max',
       10_000,
-      'Maximum number of rows buffered for the client of a search. At the limit, the search pauses, and fails if the client stops reading.',
+      'Maximum number of rows buffered for the client of a search. At the limit, the search pauses. If the client stops reading, the search fails.',
       { min: 1 }
     ),
     dataSize(
@@ -239,7 +239,7 @@ export const MYELIN_PROPERTIES = [
     duration(
       '.search.step-timeout',
       10_000,
-      'A search fails if processing 64KB of events, or a single larger event, takes longer than this.',
+      'Time limit for a search to process 64KB of events (or one larger event). A search that exceeds the limit fails.',
       { min: 1, max: 2_147_483_647 }
     )
   ]),
@@ -285,7 +285,7 @@ export const MYELIN_PROPERTIES = [
     duration(
       '.journal.quick-sync-limit',
       '1ms',
-      'Small writes are fsynced on the main thread, which lowers latency, as long as an fsync takes no longer than this. `0` means always use the thread pool.',
+      'Latency threshold for fsyncs on the main thread. While fsyncs are at least this fast, small writes are fsynced on the main thread to reduce latency. `0` means always use the thread pool.',
       { min: 0 }
     ),
     dataSize(
@@ -321,7 +321,7 @@ export const MYELIN_PROPERTIES = [
     int(
       '.backup.time-percent',
       4,
-      'Percentage of time that a backup may use while the node is busy. On an idle node, backups are barely throttled.',
+      'Percentage of time that a backup may spend working while the node is busy. On an idle node, backups are barely throttled.',
       { min: 1, max: 100 }
     ),
     choice(

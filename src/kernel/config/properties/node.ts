@@ -35,7 +35,7 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
   text(
     '.tags.<key>',
     null,
-    'Tags of this node. Clients are directed to the node that matches the most of their tags.'
+    'Tags of this node. Each client is directed to the node with the most matching tags.'
   ),
   lenientFlag(
     '.devmode.enabled',
@@ -80,7 +80,7 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
   path(
     '.recoveryfile',
     'recovery.json',
-    'If this file exists at startup, the node names and addresses in the cluster metadata are updated from it.'
+    'Recovery file. If it exists at startup, its contents are used to update the node names and addresses in the cluster metadata.'
   ),
   int('internal.server.port', 8080, 'HTTP port to report when `server.port` is unknown.', {
     noEffect: 'server.port is always known.',

@@ -5,7 +5,7 @@ const SECRET = { sensitive: true }
 export const TLS_PROPERTIES = group('TLS', 'axoniq.axonserver.ssl', [
   flag('.enabled', false, 'Enable TLS on both gRPC ports (the client port and the internal port).'),
   path('.cert-chain-file', null, 'Certificate chain (PEM) for the gRPC ports.'),
-  path('.private-key-file', null, 'Private key (PEM, PKCS#8) for that certificate chain.'),
+  path('.private-key-file', null, 'Private key (PEM, PKCS#8) for the gRPC ports.'),
   path('.internal-cert-chain-file', null, 'Separate certificate chain (PEM) for the internal port.', {
     inherits: '.cert-chain-file'
   }),
@@ -102,7 +102,7 @@ export const ACCESS_CONTROL_PROPERTIES = group('Access control', 'axoniq.axonser
   duration(
     '.cache-ttl',
     '30s',
-    'How long a successful password check, or the result from an authenticator plugin, is cached. Application tokens are checked on every call.'
+    'How long to cache successful password checks and the results of authenticator plugins. Application tokens are checked on every call.'
   ),
   text('.token', null, 'Access token shared by client applications.', {
     ...SECRET,

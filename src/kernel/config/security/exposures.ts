@@ -39,7 +39,7 @@ function openHttpPort(settings: Settings): Exposure[] {
     : ''
   return [
     {
-      title: 'The HTTP port accepts clients without a certificate, although gRPC requires one',
+      title: 'The HTTP port accepts clients without a certificate, although the gRPC port requires one',
       meaning: `${hasAccessControl ? 'Anyone with a token or password' : 'Anyone'} who can reach the HTTP port can read and append events, bypassing mutual TLS`,
       remedy: `Set ${steps.join(', and ')}, or restrict HTTP to this machine with server.address=127.0.0.1${waiver}`
     }
@@ -56,7 +56,7 @@ function openInternalPort(settings: Settings): Exposure[] {
   if (isClosed) return []
   return [
     {
-      title: 'The internal port accepts peers without a certificate, although gRPC requires one',
+      title: 'The internal port accepts peers without a certificate, although the client port requires one',
       meaning:
         'Anyone who can reach the internal port can impersonate a node and read and append events, bypassing mutual TLS',
       remedy:

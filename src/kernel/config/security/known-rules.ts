@@ -61,7 +61,7 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
       isDisabledValue(value)
         ? undefined
         : refuse(
-            'requires a login for the actuator, but its health, info and metrics endpoints are public. Restrict access with management.server.port and management.server.address, or with management.endpoints.web.exposure.include, and remove this property'
+            'requires a login for the actuator, but the health, info and metrics endpoints are always public. Remove this property, and restrict access either with management.server.port and management.server.address, or with management.endpoints.web.exposure.include'
           )
   },
   {
@@ -70,7 +70,7 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
       const hasOwnPort = settings.number('management.server.port') !== settings.number('server.port')
       if (hasOwnPort || isWildcard(value) || value === settings.string('server.address')) return undefined
       return refuse(
-        'has no effect while the actuator shares the HTTP port. Give the actuator its own port with management.server.port, or bind both with server.address'
+        'has no effect while the actuator shares the HTTP port. Give the actuator its own port with management.server.port, or set the address of the shared port with server.address'
       )
     }
   }

@@ -75,7 +75,7 @@ export function reviewSecurity(
       match.name,
       where,
       refuse(
-        'is empty, which would disable a protection that another source enables. Give it a value, or remove it'
+        'is empty, which would disable a protection that is enabled elsewhere in the configuration. Give the property a value, or remove it'
       )
     )
   for (const [id, entries] of unknownEntries(sources)) {
@@ -105,7 +105,7 @@ function evaluateTypo(setting: SecuritySetting, { set }: ResolvedValues): RuleOu
     isDisabledValue(setting.value) || isWildcard(setting.value) ? undefined : switchMeantBy(setting)
   if (meant === undefined) return undefined
   if (!isDisabledValue(String(set.get(meant)?.value ?? '')))
-    return warn(`has no effect, and ${meant} is already set. Remove it`)
+    return warn(`has no effect, and ${meant} is already set. Remove the redundant property`)
   return refuse(
     `is not a known property, so it would provide no protection. Change it to ${meant}, or remove it`
   )

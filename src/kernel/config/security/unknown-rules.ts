@@ -57,7 +57,7 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
     evaluate: ({ value }) =>
       value === ''
         ? refuse(
-            'looks like YAML, so the settings nested under it have no effect. Use full property names, or move them to axonserver.yml'
+            'looks like YAML, so the settings nested under it have no effect. Use full property names, or move the settings to axonserver.yml'
           )
         : undefined
   },
@@ -78,7 +78,7 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
     evaluate: ({ value }, { hasHttps, settings }) =>
       value !== '' && hasHttps && httpClientAuth(settings).mode !== 'none'
         ? refuse(
-            'is not supported, so certificates from other CAs would be accepted. Export its CA certificates as PEM, set server.ssl.trust-certificate to that file, and remove this property'
+            "is not supported, so certificates from other CAs would be accepted. Export the trust store's CA certificates as PEM, set server.ssl.trust-certificate to that file, and remove this property"
           )
         : UNUSED
   },
@@ -165,7 +165,7 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
       value === '.*' || settings.string('server.forward-headers-strategy') === 'none'
         ? undefined
         : refuse(
-            'is not supported: X-Forwarded headers are trusted from every private address. Make sure that only your proxy can reach the HTTP port and remove this property, or set server.forward-headers-strategy=none'
+            'is not supported: X-Forwarded headers are trusted from every private address. Make sure that only your proxy can reach the HTTP port, then remove this property. Alternatively, set server.forward-headers-strategy=none'
           )
   },
 
@@ -209,7 +209,7 @@ function evaluateUnknownProtection(
     : isDisabledValue(value) || (/protocols?$/.test(id) && !excludesTls12(value))
   if (asksForNothing) return undefined
   return refuse(
-    'looks like a security setting but is not a known property, so it would provide no protection. Fix it (see docs/concepts/security.md), or remove it'
+    'looks like a security setting but is not a known property, so it would provide no protection. Correct its name (see docs/concepts/security.md), or remove it'
   )
 }
 
@@ -222,14 +222,14 @@ function evaluateActuatorTls(
   if (isDisabledValue(value) || (id.endsWith('clientauth') && /^want$/i.test(value))) return undefined
   if (/ssl(enabled|keystore|certificate)$/.test(id))
     return protection.hasHttps
-      ? warn('has no effect: the actuator uses the certificate of the HTTP port. Remove it')
+      ? warn('has no effect: the actuator uses the certificate of the HTTP port. Remove this property')
       : refuse(
-          `enables TLS on the actuator port, which uses TLS only if the HTTP port does. ${ENABLE_HTTPS_REMEDY}`
+          `requests TLS on the actuator port, but that port uses TLS only if the HTTP port does. ${ENABLE_HTTPS_REMEDY}`
         )
   const outcome = evaluateUnknownProtection(setting, protection)
   if (outcome?.action !== 'refuse') return outcome
   return refuse(
-    'is not supported: the actuator port uses the server.ssl settings and never requests a client certificate. Set it under server.ssl, or restrict the port with management.server.address, and remove this property'
+    'is not supported: the actuator port uses the server.ssl settings and never requests a client certificate. Move this setting under server.ssl, or remove it and restrict the port with management.server.address'
   )
 }
 

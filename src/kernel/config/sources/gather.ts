@@ -66,7 +66,7 @@ function* unusedNames(
   const hasFiles = (name: string) => createFileReader(directories, name, cwd, index).base().length > 0
   if (!resolveList(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
   const { where } = mergeSources(sources).get(NAME)!
-  yield `${NAME} (${where}) works only on the command line, and only with a single name. ${UNREAD} Pass --${NAME}=<name>, or remove it.`
+  yield `${NAME} (${where}) works only on the command line, and only with a single name. ${UNREAD} Pass --${NAME}=<name>, or remove the property.`
 }
 
 function* lateProfiles(
@@ -76,7 +76,7 @@ function* lateProfiles(
   env: NodeJS.ProcessEnv
 ): Generator<string> {
   for (const late of activeProfiles(sources, index, env).filter(profile => !profiles.includes(profile)))
-    yield `The profile ${late} is activated from a profile-specific file or document, which has no effect. ${UNREAD} Add it to spring.profiles.group.<profile> in the main file.`
+    yield `The profile ${late} cannot be activated from a profile-specific file or document. ${UNREAD} Add the profile to spring.profiles.group.<profile> in the main file.`
 }
 
 /** The sources other than files: environment variables, system properties, inline JSON and arguments. */

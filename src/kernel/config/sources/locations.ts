@@ -134,6 +134,6 @@ function isDirectory(path: string): boolean {
 
 function unreadable(directory: string, error: unknown): ConfigurationError {
   return new ConfigurationError([
-    `${directory}: cannot read the directory (${(error as NodeJS.ErrnoException).code}), which may contain security settings. Make it readable for this user, move it elsewhere, or list the locations to read in spring.config.location.`
+    `${directory}: cannot read the directory (${(error as NodeJS.ErrnoException).code}). It may contain security settings. Make the directory readable by this user, move it elsewhere, or list the locations to read in spring.config.location.`
   ])
 }
