@@ -2,7 +2,7 @@ import {
   AccessControl,
   type ApplicationRecord,
   newToken,
-  Passwords,
+  PasswordHasher,
   toStoredToken
 } from '../src/access/index.js'
 import { silentLogger, systemClock } from '../src/kernel/index.js'
@@ -34,7 +34,7 @@ export function tokenCheck(): { readonly firstMicros: number; readonly knownMicr
     const control = new AccessControl({
       isClosed: true,
       state: () => state,
-      passwords: new Passwords(),
+      passwords: new PasswordHasher(),
       loginTtlMs: 0,
       clock: systemClock,
       audit: silentLogger

@@ -14,7 +14,7 @@ import {
   warnIfDataIsWorldReadable,
   writeBanner
 } from './cli/index.js'
-import type { CommandFile } from './kernel/index.js'
+import type { PluginCommandEntry } from './kernel/index.js'
 import type { Kernel } from './kernel/kernel.js'
 import { DashboardAddress } from './kernel/kernel-info.js'
 import { readProduct } from './kernel/product.js'
@@ -49,8 +49,8 @@ async function prepareQuietKernel(argv: readonly string[]): Promise<Kernel> {
   return Kernel.prepare({ argv, ...processInputs(), output: { write: () => true } })
 }
 
-async function findCommands(): Promise<readonly CommandFile[]> {
-  const { findCommandFiles } = await import('./kernel/loader/plugin-commands.js')
+async function findCommands(): Promise<readonly PluginCommandEntry[]> {
+  const { findPluginCommands: findCommandFiles } = await import('./kernel/loader/plugin-commands.js')
   return findCommandFiles({ argv: [], ...processInputs() })
 }
 

@@ -11,7 +11,7 @@ import {
   ApplicationRequest,
   Token
 } from '../../src/wire/generated/admin.js'
-import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
+import { type GrpcService, listStreamMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ApplicationAdminService'
@@ -45,7 +45,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
         async request => encodeMessage(Token, { token: await access.renewToken(nameIn(request)) }),
         methodOptions('RENEW_APP_TOKEN')
       ),
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/DeleteApplication`,
         async (request, { rights }) => {
           const name = nameIn(request)
@@ -60,7 +60,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
         request => overview(findApplication(access.state, nameIn(request))),
         methodOptions('LIST_APPS')
       ),
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/GetApplications`,
         async () => access.state.applications.map(overview),
         methodOptions('LIST_APPS')

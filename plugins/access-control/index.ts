@@ -7,7 +7,7 @@ import { accessMetrics } from './access-metrics.js'
 import { applicationAdminService } from './application-admin-service.js'
 import { authenticationService } from './authentication-service.js'
 import { FixedTokens } from './fixed-tokens.js'
-import { messageAudit } from './message-audit.js'
+import { auditInterceptor } from './message-audit.js'
 import { userAdminService } from './user-admin-service.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -43,7 +43,9 @@ export default definePlugin({
     services.bind(FixedTokensToken, () => new FixedTokens())
     services.add(Authenticator, bound => bound.get(FixedTokensToken))
     if (settings.boolean('myelin.audit.messages'))
-      services.add(Interceptor, bound => messageAudit(bound.get(Logger).child({ logger: 'AUDIT.messages' })))
+      services.add(Interceptor, bound =>
+        auditInterceptor(bound.get(Logger).child({ logger: 'AUDIT.messages' }))
+      )
     services.add(GrpcService, bound => authenticationService(bound.get(AccessControlToken), settings))
     services.add(GrpcService, bound => applicationAdminService(bound.get(AccessAdministration)))
     services.add(GrpcService, bound => userAdminService(bound.get(AccessAdministration)))

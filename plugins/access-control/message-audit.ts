@@ -2,7 +2,7 @@ import type { Logger } from '../../src/kernel/index.js'
 import type { InterceptedMessage, Interceptor } from '../../src/wire/index.js'
 
 /** Returns an interceptor that logs the sender of each message (`myelin.audit.messages`). Payload data and metadata are never logged. */
-export function messageAudit(audit: Logger): Interceptor {
+export function auditInterceptor(audit: Logger): Interceptor {
   const note = (
     { context, rights, head }: InterceptedMessage<{ messageIdentifier: string }>,
     what: string,

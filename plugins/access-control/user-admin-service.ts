@@ -1,6 +1,6 @@
 import { type AccessAdministration, mergeGrants } from '../../src/access/index.js'
 import { CreateOrUpdateUserRequest, DeleteUserRequest, UserOverview } from '../../src/wire/generated/admin.js'
-import { type GrpcService, listMethod } from '../../src/wire/grpc/index.js'
+import { type GrpcService, listStreamMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.UserAdminService'
@@ -9,7 +9,7 @@ const SERVICE = '/io.axoniq.axonserver.grpc.admin.UserAdminService'
 export function userAdminService(access: AccessAdministration): GrpcService {
   return {
     methods: [
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/CreateOrUpdateUser`,
         async request => {
           const { userName, password, userRoles } = decodeMessage(CreateOrUpdateUserRequest, request)
@@ -19,7 +19,7 @@ export function userAdminService(access: AccessAdministration): GrpcService {
         },
         { anyContext: true, operation: 'MERGE_USER' }
       ),
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/DeleteUser`,
         async request => {
           await access.deleteUser(decodeMessage(DeleteUserRequest, request).userName)
@@ -27,7 +27,7 @@ export function userAdminService(access: AccessAdministration): GrpcService {
         },
         { anyContext: true, operation: 'DELETE_USER' }
       ),
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/GetUsers`,
         async () =>
           access.state.users.map(({ name, password, grants }) =>

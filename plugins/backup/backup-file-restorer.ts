@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { ContextDirectories } from '../../src/eventstore/index.js'
 import { type FileSystem, readFile, segmentFileName } from '../../src/storage/index.js'
 import { readChunks, sha256Of, writeFile } from './files.js'
-import { type BackupFile, filesOf, type Manifest, type SavedContext } from './manifest.js'
+import { type BackupFile, contextFiles, type Manifest, type SavedContext } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
 import { verifyContextFiles } from './verify.js'
 
@@ -45,7 +45,7 @@ export class BackupFileRestorer {
   }
 
   get bytes(): number {
-    return this.contexts.flatMap(filesOf).reduce((sum, { bytes }) => sum + bytes, 0)
+    return this.contexts.flatMap(contextFiles).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** Verifies the checksum of every file, and throws if any file is corrupt or missing. */

@@ -1,11 +1,11 @@
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import type { BackupService } from './backup-service.js'
 import { BackupRequest, BackupStarted, BackupStatus } from './backup-status.js'
-import type { Backups } from './backups.js'
 
 const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
 /** Returns the routes behind `myelin backup create`. A backup can take hours, so POST only starts it and GET reports its progress. */
-export function backupRoutes(backups: Backups): HttpRoute[] {
+export function backupRoutes(backups: BackupService): HttpRoute[] {
   return [
     defineRoute({
       ...COMMON,

@@ -1,12 +1,12 @@
 import { type Clock, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
-import type { Backups } from './backups.js'
+import type { BackupService } from './backup-service.js'
 import { describeGaps } from './gaps.js'
 
 /**
  * Returns the `backup` component of /actuator/health, which is WARN if the last backup failed or is not current. A node without any backup
  * is UP, because backups may be taken on another node.
  */
-export function backupHealth(backups: Backups, clock: Clock): HealthCheck {
+export function backupHealth(backups: BackupService, clock: Clock): HealthCheck {
   return {
     name: 'backup',
     check: () => {
@@ -25,7 +25,7 @@ export function backupHealth(backups: Backups, clock: Clock): HealthCheck {
 }
 
 /** Returns the `myelin.backup.*` gauges. */
-export function backupMetrics(backups: Backups, clock: Clock): MetricsSource {
+export function backupMetrics(backups: BackupService, clock: Clock): MetricsSource {
   return {
     *measurements() {
       const { last, running, failed } = backups.status

@@ -6,13 +6,13 @@ import { Clock, definePlugin, HealthCheck, MetricsSource, token } from '../../sr
 import { FileSystem } from '../../src/storage/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { backupRoutes } from './backup-routes.js'
-import { Backups } from './backups.js'
+import { BackupService } from './backup-service.js'
 import { backupHealth, backupMetrics } from './health.js'
 import { nodeDirectories } from './node-directories.js'
 import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
-const BackupsToken = token<Backups>('backup/Backups@1')
+const BackupsToken = token<BackupService>('backup/Backups@1')
 
 /** Creates backups of the running node. The subcommands of `myelin backup` are in `commands/`. */
 export default definePlugin({
@@ -32,7 +32,7 @@ export default definePlugin({
     services.bind(
       BackupsToken,
       bound =>
-        new Backups({
+        new BackupService({
           node: bound.get(Administration).node,
           location: settings.string('axoniq.axonserver.controldb-backup-location')!,
           directories,

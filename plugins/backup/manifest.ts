@@ -57,7 +57,7 @@ export interface SegmentFile extends BackupFile {
 }
 
 /** Returns all segment files and key files of a context. */
-export function filesOf({ segments, keys }: SavedContext): BackupFile[] {
+export function contextFiles({ segments, keys }: SavedContext): BackupFile[] {
   return [...segments, ...keys]
 }
 

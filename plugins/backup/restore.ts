@@ -10,7 +10,7 @@ import type { KeyValueStore } from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 import { writeFile } from './files.js'
 
-export interface NewClusterOptions extends RestoreOptions {
+export interface ClusterRestoreOptions extends RestoreOptions {
   /** The state store of the node. It must not be open yet. */
   readonly store: KeyValueStore
   /**
@@ -25,7 +25,7 @@ export interface NewClusterOptions extends RestoreOptions {
  * Restores a backup into the empty directories of a node, which becomes the only member of a new cluster. Throws before writing anything if
  * the node already has data or a backup file is corrupt.
  */
-export async function restoreAsNewCluster(options: NewClusterOptions): Promise<void> {
+export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promise<void> {
   const { manifest, names, fs, store, node, randomId } = options
   const { restoringFile } = options.target.directories
   const files = new BackupFileRestorer(options)

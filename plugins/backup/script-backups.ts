@@ -3,14 +3,14 @@ import { ADMIN_CONTEXT } from '../../src/cluster/index.js'
 import { type Clock, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { BadRequest, ServerError } from '../../src/wire/index.js'
+import type { BackupService } from './backup-service.js'
 import type { BackupReport } from './backup-status.js'
-import type { Backups } from './backups.js'
 import { type BackupGap, describeGaps, isContextMissing } from './gaps.js'
 import { MANIFEST_FILES, type SavedContext } from './manifest.js'
 import { openBackup } from './verify.js'
 
 export interface BackupScriptSessionsOptions {
-  readonly backups: Backups
+  readonly backups: BackupService
   /** Returns whether this node stores the events of a context, or undefined if the context is unknown. */
   readonly stores: (context: string) => boolean | undefined
   readonly fs: FileSystem

@@ -7,8 +7,8 @@ import type { FileSystem } from '../../src/storage/index.js'
 import { readChunks, sha256OfChunks, sizeOf, type ThrottleHook, throttled } from './files.js'
 import {
   type BackupFile,
+  contextFiles,
   FORMAT_VERSION,
-  filesOf,
   INCOMPLETE_FILE,
   MANIFEST_FILES,
   type Manifest,
@@ -68,7 +68,7 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
 /** Returns any names in a manifest that would allow path traversal. The checksum does not help, as an attacker can recompute it. */
 function unsafeNames({ admin, contexts }: Manifest): string[] {
   const isPlain = (name: string) => /^[^./\\][^/\\]*$/.test(name)
-  const read = contexts.flatMap(filesOf).map(({ path }) => path)
+  const read = contexts.flatMap(contextFiles).map(({ path }) => path)
   const written = [
     ...new BackedUpMetadata(admin).state.contexts.map(({ directory }) => directory),
     ...contexts.flatMap(({ segments }) => segments.map(({ summary }) => String(summary.segment)))
@@ -84,7 +84,7 @@ export async function verifyContextFiles(
   pause?: ThrottleHook
 ): Promise<string[]> {
   const problems: string[] = []
-  for (const file of filesOf(context)) {
+  for (const file of contextFiles(context)) {
     const problem = await verifyBackupFile(fs, directory, file, pause)
     if (problem !== undefined) problems.push(`${file.path} ${problem}`)
   }

@@ -1,6 +1,6 @@
 import type { Administration, GroupInfo } from '../../src/cluster/index.js'
 import { type ReplicationGroupOverview, Role } from '../../src/wire/generated/admin.js'
-import { type GrpcMethod, listMethod } from '../../src/wire/grpc/index.js'
+import { type GrpcMethod, listStreamMethod } from '../../src/wire/grpc/index.js'
 import { type Operation, ServerError } from '../../src/wire/index.js'
 
 /** Defines a gRPC method that changes the cluster. The response is an empty stream, which completes once the change is accepted. */
@@ -13,11 +13,11 @@ export function clusterChangeMethod(
     await run(request)
     return []
   }
-  return listMethod(path, handle, clusterWideOptions(operation))
+  return listStreamMethod(path, handle, clusterMethodOptions(operation))
 }
 
 /** Returns the options for a cluster-wide method. Such a method ignores the connection's context, which may not even exist yet. */
-export function clusterWideOptions(operation: Operation) {
+export function clusterMethodOptions(operation: Operation) {
   return { anyContext: true, operation } as const
 }
 

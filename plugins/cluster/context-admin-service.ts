@@ -6,17 +6,17 @@ import {
   GetContextRequest,
   UpdateContextPropertiesRequest
 } from '../../src/wire/generated/admin.js'
-import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
+import { type GrpcService, listStreamMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
-import { clusterChangeMethod, clusterWideOptions, toGroupOverview } from './admin-protocol.js'
-import { ContextUpdates } from './context-updates.js'
+import { clusterChangeMethod, clusterMethodOptions, toGroupOverview } from './admin-protocol.js'
+import { ContextUpdatePublisher } from './context-update-publisher.js'
 import { getContextOrThrow } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 
 /** Implements `io.axoniq.axonserver.grpc.admin.ContextAdminService`. A change completes as soon as it is accepted. */
 export function contextAdminService(administration: Administration): GrpcService {
-  const updates = new ContextUpdates(administration)
+  const updates = new ContextUpdatePublisher(administration)
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
     clusterChangeMethod(`${SERVICE}/${method}`, operation, run)
   return {
@@ -48,19 +48,19 @@ export function contextAdminService(administration: Administration): GrpcService
           rights.check(name)
           return contextMessage(administration, getContextOrThrow(administration, name))
         },
-        clusterWideOptions('AUTHENTICATED')
+        clusterMethodOptions('AUTHENTICATED')
       ),
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/GetContexts`,
         async (_request, { rights }) =>
           administration
             .contexts()
             .filter(({ context }) => rights.sees(context))
             .map(context => contextMessage(administration, context)),
-        clusterWideOptions('AUTHENTICATED')
+        clusterMethodOptions('AUTHENTICATED')
       ),
       {
-        ...clusterWideOptions('AUTHENTICATED'),
+        ...clusterMethodOptions('AUTHENTICATED'),
         kind: 'serverStream',
         path: `${SERVICE}/SubscribeContextUpdates`,
         open: call => updates.subscribe(call)

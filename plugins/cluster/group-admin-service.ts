@@ -8,9 +8,9 @@ import {
   NodeOverview,
   ReplicationGroupOverview
 } from '../../src/wire/generated/admin.js'
-import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
+import { type GrpcService, listStreamMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
-import { clusterChangeMethod, clusterWideOptions, roleName, toGroupOverview } from './admin-protocol.js'
+import { clusterChangeMethod, clusterMethodOptions, roleName, toGroupOverview } from './admin-protocol.js'
 import { getGroupOrThrow } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
@@ -20,7 +20,7 @@ export function groupAdminService(administration: Administration): GrpcService {
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
     clusterChangeMethod(`${SERVICE}/${method}`, operation, run)
   const list = (method: string, operation: Operation, messages: () => Buffer[]) =>
-    listMethod(`${SERVICE}/${method}`, async () => messages(), clusterWideOptions(operation))
+    listStreamMethod(`${SERVICE}/${method}`, async () => messages(), clusterMethodOptions(operation))
   const groupMessage = (group: GroupInfo) =>
     encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group))
   return {
@@ -52,7 +52,7 @@ export function groupAdminService(administration: Administration): GrpcService {
           const { name } = decodeMessage(GetReplicationGroupRequest, request)
           return groupMessage(getGroupOrThrow(administration, name))
         },
-        clusterWideOptions('LIST_REPLICATION_GROUPS')
+        clusterMethodOptions('LIST_REPLICATION_GROUPS')
       )
     ]
   }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
-import { AccessAdministration, Passwords } from '../../src/access/index.js'
+import { AccessAdministration, PasswordHasher } from '../../src/access/index.js'
 import {
   Administration,
   Cluster,
@@ -28,7 +28,7 @@ import {
   token
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
+import { NodeCalls, NodeService, PeerConnectivity } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { findTlsEnablingProperty, HttpEndpoint, type HttpRoute, HttpRoutes } from '../../src/wire/index.js'
@@ -72,7 +72,7 @@ export default definePlugin({
     Fatal,
     MessagingToken,
     NodeCalls,
-    PeerLink,
+    PeerConnectivity,
     Logger,
     Clock
   ],
@@ -93,7 +93,10 @@ export default definePlugin({
           }
         })
     )
-    services.bind(AccessAdministration, bound => new ClusterAccess(bound.get(ClusterToken), new Passwords()))
+    services.bind(
+      AccessAdministration,
+      bound => new ClusterAccess(bound.get(ClusterToken), new PasswordHasher())
+    )
     services.bind(ContextGate, bound => bound.get(ClusterToken).router)
     services.bind(RouteResolver, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
@@ -150,7 +153,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     sequencer: services.get(Sequencer),
     consensus: services.get(ConsensusToken),
     calls: services.get(NodeCalls),
-    link: services.get(PeerLink),
+    link: services.get(PeerConnectivity),
     messaging: services.get(MessagingToken),
     clock: services.get(Clock),
     log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster' }),

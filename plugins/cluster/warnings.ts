@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { ADMIN_CONTEXT, type Administration, type Finding } from '../../src/cluster/index.js'
-import { findExposures, type Logger, nodeIdentity, type Settings } from '../../src/kernel/index.js'
+import { findMtlsBypasses, type Logger, nodeIdentity, type Settings } from '../../src/kernel/index.js'
 import { fileDescriptorLimit, maxOpenContexts } from '../../src/wire/index.js'
 import { abbreviateNames } from './health-log.js'
 
@@ -55,7 +55,7 @@ export function warnOnOpenFileLimit(
 
 /** Returns a health finding for each insecure setting. `myelin status`, the health endpoint and the dashboard show these findings. */
 export function configurationFindings(settings: Settings, startedMs: number): Finding[] {
-  return findExposures(settings).map(exposure => ({
+  return findMtlsBypasses(settings).map(exposure => ({
     ...exposure,
     kind: 'insecureConfiguration',
     severity: 'degraded',

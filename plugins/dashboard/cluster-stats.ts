@@ -1,6 +1,6 @@
 import { type ProcessorStatus, processorOverview, processorWarnings } from '../../src/messaging/index.js'
 import type { EventPosition, NodeStats } from './node-stats.js'
-import type { Client, Connection, Handler, Processor, StoreStats } from './state.js'
+import type { Client, ConnectionStats, Handler, Processor, StoreStats } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
 
 /** The combined stats of all nodes that responded, before they are filtered by a user's permissions. */
@@ -9,18 +9,18 @@ export interface ClusterStats {
   /** For each context, the stats of the replica that has the most events. */
   readonly stores: ReadonlyMap<string, StoreStats>
   readonly clients: readonly Client[]
-  readonly connections: readonly Connection[]
+  readonly connections: readonly ConnectionStats[]
   readonly handlers: readonly Handler[]
   readonly processors: readonly Processor[]
 }
 
 /** The status of an event processor, and whether it is balanced automatically. */
-export type ListedProcessor = ProcessorStatus & Pick<Processor, 'isKeptBalanced'>
+export type ProcessorListEntry = ProcessorStatus & Pick<Processor, 'isKeptBalanced'>
 
 /** Combines the stats of all nodes, and computes the lag of each event processor. */
 export function combineStats(
   byNode: ReadonlyMap<string, NodeStats>,
-  statuses: readonly ListedProcessor[],
+  statuses: readonly ProcessorListEntry[],
   nowMs: number
 ): ClusterStats {
   const nodes = [...byNode.values()]
@@ -58,7 +58,7 @@ export function slowestSegmentPosition({ context, instances }: ProcessorStatus):
 }
 
 function describeProcessor(
-  status: ListedProcessor,
+  status: ProcessorListEntry,
   store: StoreStats | undefined,
   behindMs: number | undefined
 ): Processor {

@@ -3,11 +3,11 @@ import type { EventStore, TransformationSummary } from '../../src/eventstore/ind
 import type { Clock, Health, KernelInfo } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
-import { MessageStats } from './message-stats.js'
-import { Rates } from './rates.js'
+import { MessageRates } from './message-rates.js'
+import { RateTracker } from './rate-tracker.js'
 import type {
   Client,
-  Connection,
+  ConnectionStats,
   Handler,
   NodeProcess,
   PersistentStreamSummary,
@@ -23,7 +23,7 @@ export interface EventPosition {
 export interface NodeStats {
   readonly process: NodeProcess
   readonly clients: readonly Client[]
-  readonly connections: readonly Connection[]
+  readonly connections: readonly ConnectionStats[]
   readonly handlers: readonly Handler[]
   readonly stores: readonly StoreStats[]
   readonly streams?: readonly PersistentStreamSummary[]
@@ -50,8 +50,8 @@ export interface StatsSources {
 /** Returns a function that reads the stats of this node, including the timestamps of the events at `positions`. */
 export function createNodeStatsReader(sources: StatsSources) {
   const { administration, messaging, eventStore, streams, transformations, info, clock } = sources
-  const messages = new MessageStats(messaging, clock)
-  const rates = new Rates(clock)
+  const messages = new MessageRates(messaging, clock)
+  const rates = new RateTracker(clock)
   return async (positions: readonly EventPosition[]): Promise<NodeStats> => {
     const led = administration.replicas().filter(({ state }) => state === 'leader')
     const timestamps = []

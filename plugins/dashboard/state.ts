@@ -29,7 +29,7 @@ export interface State {
   readonly nodes: readonly NodeState[]
   readonly contexts: readonly ContextState[]
   readonly groups: readonly Group[]
-  readonly connections: readonly Connection[]
+  readonly connections: readonly ConnectionStats[]
   readonly processors: readonly Processor[]
   /** The potentially long lists of clients, handlers and persistent streams. Present only if the dashboard requested them. */
   readonly details:
@@ -121,7 +121,7 @@ export interface ClientLocation {
 }
 
 /** The instances of one application in the same context and on the same node. Includes stats on the messages they send and handle. */
-export interface Connection extends ClientLocation {
+export interface ConnectionStats extends ClientLocation {
   readonly instances: number
   readonly sentPerSecond: number
   readonly handledPerSecond: number

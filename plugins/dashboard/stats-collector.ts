@@ -2,7 +2,7 @@ import { type Clock, SingleFlight, withTimeout } from '../../src/kernel/index.js
 import {
   type ClusterStats,
   combineStats,
-  type ListedProcessor,
+  type ProcessorListEntry,
   slowestSegmentPosition
 } from './cluster-stats.js'
 import type { EventPosition, NodeStats } from './node-stats.js'
@@ -15,7 +15,7 @@ const POSITIONS_MAX = 200
 
 export interface StatsCollectorDeps {
   readonly stats: (positions: readonly EventPosition[]) => Promise<ReadonlyMap<string, NodeStats>>
-  readonly processors: () => Promise<readonly ListedProcessor[]>
+  readonly processors: () => Promise<readonly ProcessorListEntry[]>
   readonly clock: Clock
 }
 
@@ -24,7 +24,7 @@ export class StatsCollector {
   rounds = 0
   #round: Promise<ClusterStats> | undefined
   #roundExpired = Promise.resolve()
-  #processors: readonly ListedProcessor[] = []
+  #processors: readonly ProcessorListEntry[] = []
   readonly #listing = new SingleFlight()
 
   constructor(private readonly deps: StatsCollectorDeps) {}
@@ -60,7 +60,7 @@ export class StatsCollector {
    * Returns the current processor list, or the previous list after a short timeout. Listing processors takes seconds if a node hangs, and
    * the health report must not wait that long.
    */
-  async #newestProcessors(): Promise<readonly ListedProcessor[]> {
+  async #newestProcessors(): Promise<readonly ProcessorListEntry[]> {
     const { processors, clock } = this.deps
     const listing = this.#listing.run(async () => {
       this.#processors = await processors()

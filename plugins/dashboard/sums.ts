@@ -1,8 +1,8 @@
 import { groupBy } from '../../src/kernel/index.js'
-import type { Connection, Handler } from './state.js'
+import type { ConnectionStats, Handler } from './state.js'
 
 /** Sums the rows that have the same application, context and node. */
-export function sumConnections(rows: readonly Connection[]): Connection[] {
+export function sumConnections(rows: readonly ConnectionStats[]): ConnectionStats[] {
   return combine(
     rows,
     row => `${row.application}\n${row.context}\n${row.node}`,

@@ -2,7 +2,7 @@ import { aggregateFeature, type ContextStore, checkTransactionSize } from '../..
 import type { ServerCall } from '../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
 import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
-import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
+import { EVENT_MEMORY_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
 /** Field 1 (`success: true`) in encoded form. It is valid as both a `Confirmation` and a `ConfirmationWithConsistencyMarker`. */
 export const SUCCESS_CONFIRMATION = Buffer.from([0x08, 0x01])
@@ -26,7 +26,7 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
     checkDeliverableSize(event, this.options.messageBytesMax)
     this.#events.push(event)
     this.#bytes += event.length
-    this.heldBytes += Math.max(event.length, EVENT_BYTES_MIN)
+    this.heldBytes += Math.max(event.length, EVENT_MEMORY_BYTES_MIN)
     return checkTransactionSize(this.#events.length, this.#bytes, this.store.limits)
   }
 

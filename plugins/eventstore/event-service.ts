@@ -14,10 +14,10 @@ import {
   TrackingToken
 } from '../../src/wire/generated/event.js'
 import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, scanEvent, scanReadFromLeader } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, requestsLeaderRead, scanEvent } from '../../src/wire/index.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
 import { ListEventsCall } from './list-events.js'
-import { leaderMethod, replicaMethod, streamedMethod } from './methods.js'
+import { flowControlledMethod, leaderMethod, replicaMethod } from './methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
 
@@ -46,10 +46,10 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
       return SUCCESS_CONFIRMATION
     }),
-    streamedMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
+    flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
       aggregateEvents(store(call), request, call)
     ),
-    streamedMethod(`${SERVICE}/ListAggregateSnapshots`, 'LIST_SNAPSHOTS', options, (request, call) =>
+    flowControlledMethod(`${SERVICE}/ListAggregateSnapshots`, 'LIST_SNAPSHOTS', options, (request, call) =>
       store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
     ),
     {
@@ -57,7 +57,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       operation: 'LIST_EVENTS',
       kind: 'bidiStream',
       place: 'store',
-      placeOf: first => (scanReadFromLeader(first) ? 'leader' : 'store'),
+      placeOf: first => (requestsLeaderRead(first) ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call), options.readLimits)
     },
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {

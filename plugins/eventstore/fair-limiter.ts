@@ -1,5 +1,5 @@
 /** A task that acquires slots from a `FairLimiter`. */
-export interface LimitedTask {
+export interface FairLimiterTask {
   readonly caller: string
   /** Called when the task is granted a slot after waiting. */
   onGranted(): void
@@ -8,7 +8,7 @@ export interface LimitedTask {
 interface Queue {
   running: number
   /** The waiting tasks, grouped by caller. Callers are served in map order. No set is empty. */
-  readonly waiting: Map<string, Set<LimitedTask>>
+  readonly waiting: Map<string, Set<FairLimiterTask>>
 }
 
 /**
@@ -25,12 +25,12 @@ export class FairLimiter {
    * Returns true if the task gets a slot immediately. Otherwise the task is queued, and `onGranted` is called when it gets one. In both
    * cases, call `release` afterwards.
    */
-  acquire(key: string, task: LimitedTask): boolean {
+  acquire(key: string, task: FairLimiterTask): boolean {
     const queue = this.#queues.get(key)
     if (queue === undefined) this.#queues.set(key, { running: 1, waiting: new Map() })
     else if (queue.running < this.runningMax) queue.running++
     else {
-      queue.waiting.set(task.caller, (queue.waiting.get(task.caller) ?? new Set<LimitedTask>()).add(task))
+      queue.waiting.set(task.caller, (queue.waiting.get(task.caller) ?? new Set<FairLimiterTask>()).add(task))
       this.waiting++
       return false
     }
@@ -38,7 +38,7 @@ export class FairLimiter {
   }
 
   /** Releases a task's slot, or removes the task from the queue. */
-  release(key: string, task: LimitedTask): void {
+  release(key: string, task: FairLimiterTask): void {
     const queue = this.#queues.get(key)!
     if (this.#dequeue(queue, task)) return
     const [[next] = []] = queue.waiting.values()
@@ -49,7 +49,7 @@ export class FairLimiter {
   }
 
   /** Dequeues a task and moves its caller to the back of the queue. Returns false if the task was not queued. */
-  #dequeue({ waiting }: Queue, task: LimitedTask): boolean {
+  #dequeue({ waiting }: Queue, task: FairLimiterTask): boolean {
     const tasks = waiting.get(task.caller)
     if (tasks?.delete(task) !== true) return false
     this.waiting--

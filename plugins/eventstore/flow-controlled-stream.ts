@@ -2,7 +2,7 @@ import type { Clock } from '../../src/kernel/index.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { retainableSlice } from '../../src/wire/http2/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { LimitedTask } from './fair-limiter.js'
+import type { FairLimiterTask } from './fair-limiter.js'
 import type { ReadLimits } from './read-limits.js'
 
 export interface FlowControlOptions {
@@ -29,7 +29,7 @@ export class FlowControlledStream implements StreamListener {
   #hasBackpressure = false
   /** Ends the current wait for a slot or for the client. */
   #resume: (() => void) | undefined
-  readonly #task: LimitedTask
+  readonly #task: FairLimiterTask
 
   constructor(
     private readonly call: StreamCall,

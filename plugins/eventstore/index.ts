@@ -20,7 +20,7 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
-import { GrpcService, LocalCallRoutes, MemoryQuota, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { GrpcService, MemoryQuota, messageBytesMax, RestRouteFactory } from '../../src/wire/grpc/index.js'
 import { createInterceptorChains } from '../../src/wire/index.js'
 import { readDcbOptions, registerDcb } from './dcb/index.js'
 import { eventService } from './event-service.js'
@@ -45,7 +45,7 @@ export default definePlugin({
   kernel: '*',
   provides: [EventStoreToken, StreamStatistics, TransformationStatistics],
   requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
-  extends: [GrpcService, LocalCallRoutes, HealthCheck, MetricsSource],
+  extends: [GrpcService, RestRouteFactory, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     const budget = new MemoryQuota(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()

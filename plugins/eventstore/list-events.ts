@@ -2,7 +2,7 @@ import type { ContextStore, EventTracker } from '../../src/eventstore/index.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
-import { EventWriter } from './event-writer.js'
+import { EventStreamWriter } from './event-stream-writer.js'
 import type { ReadLimits } from './read-limits.js'
 
 /** Memory overhead of an excluded payload type, beyond its characters. */
@@ -14,14 +14,14 @@ const NAME_LENGTH_MAX = 256
 export class ListEventsCall implements StreamListener {
   #tracker: EventTracker | undefined
   #blacklistBytes = 0
-  readonly #writer: EventWriter
+  readonly #writer: EventStreamWriter
 
   constructor(
     private readonly call: StreamCall,
     private readonly store: ContextStore,
     private readonly limits: ReadLimits
   ) {
-    this.#writer = new EventWriter(call, limits.streamedEvents, () => this.#tracker?.resume())
+    this.#writer = new EventStreamWriter(call, limits.streamedEvents, () => this.#tracker?.resume())
   }
 
   onMessage(message: Buffer): void {

@@ -1,4 +1,4 @@
-import { type GrpcMethod, listMethod, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
+import { type GrpcMethod, listStreamMethod, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
 import type { Operation } from '../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from './flow-controlled-stream.js'
 
@@ -28,14 +28,14 @@ export function emptyResponseMethod(
   operation: Operation,
   handler: Handler<Promise<void>>
 ): GrpcMethod {
-  return listMethod(path, (request, call) => handler(request, call).then(() => []), {
+  return listStreamMethod(path, (request, call) => handler(request, call).then(() => []), {
     place: 'leader',
     operation
   })
 }
 
 /** Like `replicaMethod`, for a response that is streamed in batches, with flow control. */
-export function streamedMethod(
+export function flowControlledMethod(
   path: string,
   operation: Operation,
   options: FlowControlOptions,

@@ -2,7 +2,7 @@ import type { MemoryQuota, StreamCall, StreamListener } from '../../src/wire/grp
 import { ServerError } from '../../src/wire/index.js'
 
 /** The minimum memory charged for an event, even an empty one. */
-export const EVENT_BYTES_MIN = 128
+export const EVENT_MEMORY_BYTES_MIN = 128
 
 /** A transaction that a client is sending. */
 export interface IncomingTransaction<Result> {

@@ -7,7 +7,7 @@ import {
   token,
   withTimeout
 } from '../../src/kernel/index.js'
-import type { Forwarding } from '../../src/peers/index.js'
+import type { CallForwarder } from '../../src/peers/index.js'
 import {
   type ContextGate,
   contextRefusal,
@@ -36,7 +36,7 @@ export interface GatewayDeps {
   readonly gate: ContextGate | undefined
   readonly access?: AccessGate | undefined
   /** Undefined on a node without a cluster, which serves every call itself. */
-  readonly forwarding?: Forwarding | undefined
+  readonly forwarding?: CallForwarder | undefined
 }
 
 /** Minimum time for clients to receive their last responses, even if the services have used up the drain timeout. */
@@ -48,7 +48,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   #services: readonly GrpcService[] = []
   #gate: ContextGate | undefined
   #health: HealthService | undefined
-  #forwarding: Forwarding | undefined
+  #forwarding: CallForwarder | undefined
 
   constructor(private readonly options: GatewayOptions) {}
 

@@ -1,14 +1,14 @@
 import {
-  bindAddress,
   Clock,
   definePlugin,
   HealthCheck,
   Logger,
   MetricsSource,
+  parseBindAddress,
   type Services,
   type Settings
 } from '../../src/kernel/index.js'
-import { ClientMethods, Forwarding, NodeCalls } from '../../src/peers/index.js'
+import { CallForwarder, ClientMethods, NodeCalls } from '../../src/peers/index.js'
 import {
   ContextGate,
   GrpcEndpoint,
@@ -87,7 +87,7 @@ export default definePlugin({
 function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
-    host: bindAddress(settings.string('myelin.grpc.bind-address')),
+    host: parseBindAddress(settings.string('myelin.grpc.bind-address')),
     port: settings.number(`${PREFIX}.port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),
@@ -109,11 +109,11 @@ function warnAboutDescriptorLimit(settings: Settings, log: Logger): void {
 }
 
 /** Returns undefined on a node without a cluster. */
-function createForwarding(services: Services, settings: Settings): Forwarding | undefined {
+function createForwarding(services: Services, settings: Settings): CallForwarder | undefined {
   const routes = services.find(RouteResolver)
   const calls = services.find(NodeCalls)
   if (routes === undefined || calls === undefined) return undefined
-  return new Forwarding({
+  return new CallForwarder({
     routes,
     calls,
     clock: services.get(Clock),

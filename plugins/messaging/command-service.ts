@@ -2,7 +2,7 @@ import type { CommandRouter, HandlerStream } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { decodeMessage, type InterceptorChains } from '../../src/wire/index.js'
-import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
+import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
 import { interceptCommand } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
@@ -18,7 +18,7 @@ const PROTOCOL: HandlerProtocol<HandlerStream> = {
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.command.CommandService`. */
 export function commandService(
   commands: CommandRouter,
-  options: ServeOptions,
+  options: ServeHandlerOptions,
   interception: InterceptorChains = {}
 ): GrpcService {
   return {

@@ -3,7 +3,7 @@ import { FlowControl } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import {
-  type InstructionFields,
+  type InstructionFieldNumbers,
   InstructionStream,
   type InstructionStreamOptions
 } from './instruction-stream.js'
@@ -14,21 +14,21 @@ const FIELDS = { subscribe: 1, unsubscribe: 2, flowControl: 3, response: 4 }
 
 /** The differences between the `OpenStream` rpcs of command handlers and query handlers. */
 export interface HandlerProtocol<S> {
-  readonly fields: InstructionFields
+  readonly fields: InstructionFieldNumbers
   /** Decodes a `CommandSubscription` or a `QuerySubscription`. */
   decodeSubscription(bytes: Buffer): ClientRegistrationRequest
   /** Processes an instruction that only this kind of handler sends. Returns false if the field is unknown. */
   processOther?(stream: S, field: number, request: Buffer): boolean
 }
 
-export type ServeOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log'>
+export type ServeHandlerOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log'>
 
 /** Returns the listener that applies the instructions of an `OpenStream` call to its handler stream. */
 export function serveHandler<S extends HandlerStream>(
   call: StreamCall,
   stream: S,
   protocol: HandlerProtocol<S>,
-  { nodeName, log }: ServeOptions
+  { nodeName, log }: ServeHandlerOptions
 ): StreamListener {
   const { fields } = protocol
   const process = (field: number, request: Buffer, retained: RegistrationMemoryTracker): boolean => {

@@ -19,7 +19,7 @@ export interface ClientStream {
 }
 
 /** The protobuf field numbers of one kind of stream. */
-export interface InstructionFields {
+export interface InstructionFieldNumbers {
   readonly ack: number
   readonly instructionId: number
   /** The `ack` field in messages from the server. */
@@ -29,7 +29,7 @@ export interface InstructionFields {
 export interface InstructionStreamOptions {
   readonly call: StreamCall
   readonly stream: ClientStream
-  readonly fields: InstructionFields
+  readonly fields: InstructionFieldNumbers
   readonly nodeName: string
   readonly log: Logger
   /** The kind of client, for log messages; for example `command handler`. */

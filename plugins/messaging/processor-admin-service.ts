@@ -22,7 +22,7 @@ import { Component } from '../../src/wire/generated/common.js'
 import {
   type GrpcMethod,
   type GrpcService,
-  listMethod,
+  listStreamMethod,
   type ServerCall,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
@@ -99,7 +99,7 @@ function serverStream(
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer[]>
 ): GrpcMethod {
-  return listMethod(`${SERVICE}/${method}`, handler, { anyContext: true, operation })
+  return listStreamMethod(`${SERVICE}/${method}`, handler, { anyContext: true, operation })
 }
 
 function visible(processors: readonly ProcessorStatus[], { rights }: ServerCall): ProcessorStatus[] {

@@ -2,7 +2,7 @@ import type { LocalCallerQuery, QueryHandlerStream, QueryRouter } from '../../sr
 import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, type InterceptorChain, type InterceptorChains } from '../../src/wire/index.js'
-import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
+import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
 import { interceptQuery, interceptSubscription } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
@@ -25,7 +25,7 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.query.QueryService`. */
 export function queryService(
   queries: QueryRouter,
-  options: ServeOptions,
+  options: ServeHandlerOptions,
   interception: InterceptorChains = {}
 ): GrpcService {
   return {

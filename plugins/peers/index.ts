@@ -2,7 +2,6 @@ import { randomInt, randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { TransportToken } from '../../src/consensus/index.js'
 import {
-  bindAddress,
   Clock,
   definePlugin,
   HealthCheck,
@@ -10,10 +9,17 @@ import {
   Logger,
   MetricsSource,
   nodeIdentity,
+  parseBindAddress,
   type Settings,
   token
 } from '../../src/kernel/index.js'
-import { ClientMethods, NodeCalls, NodeService, type PeerAddress, PeerLink } from '../../src/peers/index.js'
+import {
+  ClientMethods,
+  NodeCalls,
+  NodeService,
+  type PeerAddress,
+  PeerConnectivity
+} from '../../src/peers/index.js'
 import { createPortCheck, resolvePortTls, Tls } from '../../src/wire/index.js'
 import { peersHealth } from './health.js'
 import { peerMetrics } from './metrics.js'
@@ -28,7 +34,7 @@ export default definePlugin({
   name: 'peers',
   version: '1.0.0',
   kernel: '*',
-  provides: [PeerNetworkToken, PeerLink, NodeCalls, ClientMethods, TransportToken],
+  provides: [PeerNetworkToken, PeerConnectivity, NodeCalls, ClientMethods, TransportToken],
   requires: [Logger, Clock, KernelInfo],
   optional: [Tls],
   extends: [HealthCheck, MetricsSource],
@@ -39,7 +45,7 @@ export default definePlugin({
       const openSocket = tls && ((address: PeerAddress) => bound.get(Tls).connect(address))
       return new PeerNetwork({ ...readOptions(settings), tls, openSocket, clock: bound.get(Clock), log })
     })
-    services.bind(PeerLink, bound => bound.get(PeerNetworkToken))
+    services.bind(PeerConnectivity, bound => bound.get(PeerNetworkToken))
     services.bind(NodeCalls, bound => bound.get(PeerNetworkToken).calls)
     services.bind(ClientMethods, bound => bound.get(PeerNetworkToken).methods)
     services.bind(TransportToken, bound => bound.get(PeerNetworkToken).transport)
@@ -66,7 +72,7 @@ function readOptions(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'lo
     incarnation: randomInt(1, INCARNATION_MAX),
     advertisedHost: internalAdvertisedHost,
     tokens: internalTokens(settings),
-    host: bindAddress(settings.string('myelin.cluster.bind-address')),
+    host: parseBindAddress(settings.string('myelin.cluster.bind-address')),
     port: settings.number(`${PREFIX}.internal-port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),

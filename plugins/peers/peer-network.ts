@@ -9,9 +9,9 @@ import {
 import {
   type Hello,
   type PeerAddress,
+  type PeerConnectivity,
   type PeerHandshake,
   type PeerInfo,
-  type PeerLink,
   ServedMethods
 } from '../../src/peers/index.js'
 import type { PortTls } from '../../src/wire/index.js'
@@ -70,7 +70,7 @@ const DEFAULTS = {
 const SWEEP_MS = 60_000
 
 /** All connections between this node and its peers. Raft messages, state transfers and calls share one port and one handshake. */
-export class PeerNetwork implements PeerLink {
+export class PeerNetwork implements PeerConnectivity {
   readonly transport: PeerTransport
   readonly calls: PeerCalls
   readonly methods: ServedMethods

@@ -2,7 +2,7 @@ import { ContextHeader, Type } from '../../src/api/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
-import { type ExactMessage, encodeEvent, parseExact } from './message-json.js'
+import { encodeEvent, type LosslessMessage, parseLossless } from './message-json.js'
 import { METHODS, singleResponse } from './methods.js'
 import { EventJson, EXAMPLE_EVENT } from './schemas.js'
 
@@ -36,7 +36,7 @@ export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
         examples: [EXAMPLE_EVENT]
       }),
       async handle(request) {
-        const snapshot = encodeEvent(request.body, parseExact(request.text), clock.now())
+        const snapshot = encodeEvent(request.body, parseLossless(request.text), clock.now())
         await singleResponse(calls.call(METHODS.appendSnapshot, [snapshot], request))
         return {}
       }
@@ -55,7 +55,7 @@ export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
         }
       ),
       async handle(request) {
-        const exact = parseExact<{ messages: ExactMessage[] }>(request.text).messages
+        const exact = parseLossless<{ messages: LosslessMessage[] }>(request.text).messages
         const events = request.body.messages.map((json, i) => encodeEvent(json, exact[i]!, clock.now()))
         await singleResponse(calls.call(METHODS.appendEvent, events, request))
         return {}

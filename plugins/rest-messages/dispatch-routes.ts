@@ -4,8 +4,8 @@ import { CommandResponse } from '../../src/wire/generated/command.js'
 import { QueryResponse } from '../../src/wire/generated/query.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
-import { describeStream, eventStream, serverEvent } from './event-stream.js'
-import { encodeCommand, encodeQuery, parseExact, responseJson } from './message-json.js'
+import { describeSse, formatSse, sseResponse } from './event-stream.js'
+import { encodeCommand, encodeQuery, parseLossless, responseJson } from './message-json.js'
 import { METHODS, singleResponse } from './methods.js'
 import { CommandJson, Payload, QueryJson } from './schemas.js'
 
@@ -57,7 +57,7 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
         }
       },
       async handle(request) {
-        const command = encodeCommand(request.body, parseExact(request.text), clock.now())
+        const command = encodeCommand(request.body, parseLossless(request.text), clock.now())
         const response = await singleResponse(calls.call(METHODS.dispatch, [command], request))
         return { type: 'application/json; charset=utf-8', body: responseJson(CommandResponse, response) }
       }
@@ -69,19 +69,19 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       summary: 'Send a query and stream its responses',
       body: QueryJson,
       responses: {
-        200: describeStream(
+        200: describeSse(
           'One `data` event per response, in the same format as a command response.',
-          serverEvent(JSON.stringify(EXAMPLE_RESPONSE))
+          formatSse(JSON.stringify(EXAMPLE_RESPONSE))
         )
       },
       handle(request) {
-        const query = encodeQuery(request.body, parseExact(request.text), clock.now())
-        return eventStream(responseEvents(calls.call(METHODS.query, [query], request)), clock)
+        const query = encodeQuery(request.body, parseLossless(request.text), clock.now())
+        return sseResponse(responseEvents(calls.call(METHODS.query, [query], request)), clock)
       }
     })
   ]
 }
 
 async function* responseEvents(responses: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  for await (const response of responses) yield serverEvent(responseJson(QueryResponse, response))
+  for await (const response of responses) yield formatSse(responseJson(QueryResponse, response))
 }

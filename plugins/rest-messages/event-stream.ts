@@ -9,7 +9,7 @@ const IDLE_MS = { first: 1000, later: 15_000 }
  * Returns a response that streams server-sent events. If an error occurs before the first chunk, it determines the HTTP status. Later
  * errors are sent as `error` events.
  */
-export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpResponse<never> {
+export function sseResponse(events: AsyncGenerator<string>, clock: Clock): HttpResponse<never> {
   return {
     type: 'text/event-stream',
     headers: { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' },
@@ -17,8 +17,8 @@ export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpR
   }
 }
 
-/** Describes the response of `eventStream` for the OpenAPI document. */
-export function describeStream(description: string, example: string): ContentDescription {
+/** Describes the response of `sseResponse` for the OpenAPI document. */
+export function describeSse(description: string, example: string): ContentDescription {
   return {
     description: `${description} A failure ends the stream with an \`error\` event.`,
     type: 'text/event-stream',
@@ -28,13 +28,13 @@ export function describeStream(description: string, example: string): ContentDes
 }
 
 /** Formats one server-sent event, with `name` as its event type if given. */
-export function serverEvent(data: string, name?: string): string {
+export function formatSse(data: string, name?: string): string {
   return `${name === undefined ? '' : `event:${name}\n`}data:${data.replace(/\r\n?|\n/g, '\ndata:')}\n\n`
 }
 
 /** Formats an error as a server-sent event of type `error`. */
-export function errorEvent(error: unknown): string {
-  return serverEvent(toCallStatus(error).description, 'error')
+export function formatSseError(error: unknown): string {
+  return formatSse(toCallStatus(error).description, 'error')
 }
 
 async function* withKeepAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {
@@ -53,7 +53,7 @@ async function* withKeepAlive(events: AsyncGenerator<string>, clock: Clock): Asy
     }
   } catch (error) {
     if (!hasStarted) throw error
-    yield errorEvent(error)
+    yield formatSseError(error)
   } finally {
     await events.return(undefined)
   }

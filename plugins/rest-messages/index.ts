@@ -1,5 +1,5 @@
 import { Clock, definePlugin } from '../../src/kernel/index.js'
-import { LocalCallRoutes, LocalCalls } from '../../src/wire/grpc/index.js'
+import { LocalCalls, RestRouteFactory } from '../../src/wire/grpc/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { appendRoutes } from './append-routes.js'
 import { dispatchRoutes } from './dispatch-routes.js'
@@ -15,7 +15,7 @@ export default definePlugin({
   extends: [HttpRoutes],
   register: ({ services }) => {
     services.add(HttpRoutes, bound => ({
-      routes: [readRoutes, appendRoutes, searchRoute, ...bound.all(LocalCallRoutes), dispatchRoutes].flatMap(
+      routes: [readRoutes, appendRoutes, searchRoute, ...bound.all(RestRouteFactory), dispatchRoutes].flatMap(
         routes => routes(bound.get(LocalCalls), bound.get(Clock))
       )
     }))

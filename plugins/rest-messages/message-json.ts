@@ -22,8 +22,8 @@ import {
 import { REST_CLIENT } from './methods.js'
 import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
-/** A message parsed by `parseExact`. Large integers in its metadata are exact, whereas `JSON.parse` would round them. */
-export interface ExactMessage {
+/** A message parsed by `parseLossless`. Large integers in its metadata are exact, whereas `JSON.parse` would round them. */
+export interface LosslessMessage {
   readonly metaData?: object
 }
 
@@ -32,7 +32,7 @@ const META_DATA = { event: 7, message: 5 }
 const QUERY_TIMEOUT_MS = 15_000
 
 /** Reparses a validated body so that integers of up to 64 bits become `bigint`s. Rejects duplicate keys whose values differ. */
-export function parseExact<Body = ExactMessage>(text: string): Body {
+export function parseLossless<Body = LosslessMessage>(text: string): Body {
   try {
     return parse(text, null, number => {
       const isInt64 = /^-?\d{1,19}$/.test(number) && BigInt.asIntN(64, BigInt(number)) === BigInt(number)
@@ -44,11 +44,11 @@ export function parseExact<Body = ExactMessage>(text: string): Body {
 }
 
 /** Like `JSON.stringify` for plain data, but writes a `bigint` with all of its digits. */
-export function stringifyExact(value: unknown): string {
+export function stringifyLossless(value: unknown): string {
   if (typeof value === 'bigint') return String(value)
   if (typeof value !== 'object' || value === null) return JSON.stringify(value)
-  if (Array.isArray(value)) return `[${value.map(stringifyExact)}]`
-  return `{${Object.entries(value).map(([name, member]) => `${JSON.stringify(name)}:${stringifyExact(member)}`)}}`
+  if (Array.isArray(value)) return `[${value.map(stringifyLossless)}]`
+  return `{${Object.entries(value).map(([name, member]) => `${JSON.stringify(name)}:${stringifyLossless(member)}`)}}`
 }
 
 /** Clamps to the safe integer range, because clients send `Long.MAX_VALUE` to mean "no limit". */
@@ -57,7 +57,7 @@ export function clampInteger(value: number): number {
 }
 
 /** Encodes a validated JSON event as an `Event` message. The metadata comes from `exact`, and `nowMs` is the default timestamp. */
-export function encodeEvent(json: Infer<typeof EventJson>, exact: ExactMessage, nowMs: number): Buffer {
+export function encodeEvent(json: Infer<typeof EventJson>, exact: LosslessMessage, nowMs: number): Buffer {
   const event = encodeMessage(Event, {
     ...commonFields(json, nowMs),
     aggregateIdentifier: json.aggregateIdentifier ?? '',
@@ -69,7 +69,11 @@ export function encodeEvent(json: Infer<typeof EventJson>, exact: ExactMessage, 
 }
 
 /** Like `encodeEvent`, for a `Command` message. */
-export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessage, nowMs: number): Buffer {
+export function encodeCommand(
+  json: Infer<typeof CommandJson>,
+  exact: LosslessMessage,
+  nowMs: number
+): Buffer {
   const command = encodeMessage(Command, {
     ...commonFields(json, nowMs),
     ...REST_CLIENT,
@@ -80,7 +84,7 @@ export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessa
 }
 
 /** Like `encodeEvent`, for a `QueryRequest` message. */
-export function encodeQuery(json: Infer<typeof QueryJson>, exact: ExactMessage, nowMs: number): Buffer {
+export function encodeQuery(json: Infer<typeof QueryJson>, exact: LosslessMessage, nowMs: number): Buffer {
   const query = encodeMessage(QueryRequest, {
     ...commonFields(json, nowMs),
     ...REST_CLIENT,
@@ -98,7 +102,7 @@ export function encodeQuery(json: Infer<typeof QueryJson>, exact: ExactMessage, 
 /** Converts an encoded `Event` to JSON text. */
 export function eventJson(bytes: Buffer): string {
   const event = decodeMessage(Event, bytes)
-  return stringifyExact({
+  return stringifyLossless({
     messageIdentifier: event.messageIdentifier,
     aggregateIdentifier: event.aggregateIdentifier,
     aggregateSequenceNumber: event.aggregateSequenceNumber,
@@ -118,7 +122,7 @@ export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): stri
     errorMessage: error,
     payload
   } = decodeMessage(codec, bytes)
-  return stringifyExact({
+  return stringifyLossless({
     messageIdentifier,
     requestIdentifier,
     errorCode,
@@ -140,7 +144,7 @@ function commonFields({ messageIdentifier, timestamp, payload }: MessageJson, no
   }
 }
 
-function withMetaData(message: Buffer, field: number, { metaData }: ExactMessage): Buffer {
+function withMetaData(message: Buffer, field: number, { metaData }: LosslessMessage): Buffer {
   const scalars = Object.entries<TypedValue>({ ...metaData }).filter(([, value]) => typeof value !== 'object')
   return Buffer.concat([message, encodeTypedMap(field, scalars)])
 }

@@ -16,7 +16,7 @@ import {
   readEmbeddedMessage,
   scanEvent
 } from '../../src/wire/index.js'
-import { describeStream, eventStream, serverEvent } from './event-stream.js'
+import { describeSse, formatSse, sseResponse } from './event-stream.js'
 import { clampInteger, eventJson } from './message-json.js'
 import { METHODS, REST_CLIENT } from './methods.js'
 import { EXAMPLE_EVENT } from './schemas.js'
@@ -31,9 +31,9 @@ const READ = {
   group: 'Events',
   headers: ContextHeader,
   responses: {
-    200: describeStream(
+    200: describeSse(
       'One `data` event per event or snapshot. The stream of an aggregate ends with the comment `End of stream`.',
-      serverEvent(JSON.stringify(EXAMPLE_EVENT)) + END
+      formatSse(JSON.stringify(EXAMPLE_EVENT)) + END
     )
   },
   errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-9000']
@@ -82,7 +82,7 @@ export function readRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
         'Without `aggregateId`, the stream stays open for new events, and the `id` of each event is the `trackingToken` to resume from.',
       query: EventsQuery,
       handle: request =>
-        eventStream(
+        sseResponse(
           request.query.aggregateId ? aggregateEvents(request, calls) : allEvents(request, calls, clock),
           clock
         )
@@ -93,7 +93,7 @@ export function readRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       operation: 'LIST_SNAPSHOTS',
       summary: 'Read the snapshots of an aggregate, newest first',
       query: SnapshotsQuery,
-      handle: request => eventStream(snapshots(request, calls), clock)
+      handle: request => sseResponse(snapshots(request, calls), clock)
     })
   ]
 }
@@ -108,7 +108,7 @@ async function* aggregateEvents(request: EventsRequest, calls: LocalCalls): Asyn
     minToken: 0
   })
   for await (const event of calls.call(METHODS.listAggregateEvents, [message], request))
-    yield serverEvent(eventJson(event))
+    yield formatSse(eventJson(event))
   if (!request.signal.aborted) yield END
 }
 
@@ -126,7 +126,7 @@ async function* snapshots(
   })
   for await (const snapshot of calls.call(METHODS.listAggregateSnapshots, [message], request)) {
     // The gRPC method treats a `maxSequence` of 0 as no limit.
-    if (scanEvent(snapshot).sequenceNumber <= maxSequence) yield serverEvent(eventJson(snapshot))
+    if (scanEvent(snapshot).sequenceNumber <= maxSequence) yield formatSse(eventJson(snapshot))
   }
   if (!request.signal.aborted) yield END
 }
@@ -150,7 +150,7 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   try {
     for await (const response of calls.call(METHODS.listEvents, [message], caller)) {
       const event = readEmbeddedMessage(response, EVENT_FIELD) ?? Buffer.alloc(0)
-      yield `id:${decodeMessage(EventWithToken, response).token + 1}\n${serverEvent(eventJson(event))}`
+      yield `id:${decodeMessage(EventWithToken, response).token + 1}\n${formatSse(eventJson(event))}`
       if (--remaining === 0) return
     }
   } finally {

@@ -12,13 +12,13 @@ import {
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
-import { describeStream, errorEvent, eventStream, serverEvent } from './event-stream.js'
-import { stringifyExact } from './message-json.js'
+import { describeSse, formatSse, formatSseError, sseResponse } from './event-stream.js'
+import { stringifyLossless } from './message-json.js'
 import { METHODS } from './methods.js'
 
 /** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
-const DONE = serverEvent('Done', 'done')
+const DONE = formatSse('Done', 'done')
 const INCOMPLETE =
   'The search ended before it had read all events. Either it timed out (axoniq.axonserver.query.timeout), or the node stopped serving the context. Narrow the query, for example with "last hour"'
 
@@ -48,7 +48,7 @@ const SearchQuery = Type.Object({
   querySnapshots: Type.Boolean({ description: 'Search snapshots instead of events', default: false })
 })
 
-/** Returns the search route. It reports search errors as events, because an `EventSource` cannot read the body of an error response. */
+/** Returns the search route. It reports search errors as events, because an `SegmentReadDeps` cannot read the body of an error response. */
 export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
   const running = new Map<string, AbortController>()
 
@@ -67,9 +67,9 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
         isComplete ||= event === DONE
         yield event
       }
-      if (!isComplete && !signal.aborted) yield serverEvent(INCOMPLETE, 'error')
+      if (!isComplete && !signal.aborted) yield formatSse(INCOMPLETE, 'error')
     } catch (error) {
-      yield errorEvent(error)
+      yield formatSseError(error)
     } finally {
       if (running.get(key) === replaced) running.delete(key)
     }
@@ -84,17 +84,17 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     details: 'See docs/reference/search-language.md for the query language.',
     query: SearchQuery,
     responses: {
-      200: describeStream(
+      200: describeSse(
         '`metadata` lists the columns. A `row` replaces the row with the same `idValues`, or removes it if `deleted` is set. `done` follows the last stored event.',
-        serverEvent('["payloadType","count"]', 'metadata') +
-          serverEvent(
+        formatSse('["payloadType","count"]', 'metadata') +
+          formatSse(
             '{"idValues":["Paid"],"sortValues":["Paid"],"value":{"payloadType":"Paid","count":3}}',
             'row'
           ) +
           DONE
       )
     },
-    handle: request => eventStream(search(request), clock)
+    handle: request => sseResponse(search(request), clock)
   })
 }
 
@@ -115,12 +115,12 @@ function toServerEvent(response: Buffer): string {
   const row = readEmbeddedMessage(response, FIELDS.row)
   if (row === undefined) {
     const { data } = decodeMessage(QueryEventsResponse, response)
-    return data?.$case === 'columns' ? serverEvent(JSON.stringify(data.value.column), 'metadata') : DONE
+    return data?.$case === 'columns' ? formatSse(JSON.stringify(data.value.column), 'metadata') : DONE
   }
   const values = readTypedMap(row, FIELDS.values)
   const content =
     values.size === 0
       ? { deleted: true }
       : { sortValues: readTypedList(row, FIELDS.sort), value: Object.fromEntries(values) }
-  return serverEvent(stringifyExact({ idValues: readTypedList(row, FIELDS.id), ...content }), 'row')
+  return formatSse(stringifyLossless({ idValues: readTypedList(row, FIELDS.id), ...content }), 'row')
 }

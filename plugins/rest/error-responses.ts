@@ -12,7 +12,7 @@ export interface ErrorResponseOptions {
 }
 
 /** The Spring Boot-style response body for an error that has no error code. */
-export const ProblemJson = Type.Object({
+export const SpringErrorJson = Type.Object({
   timestamp: EpochMs,
   status: Type.Integer(),
   error: Type.String(),
@@ -69,7 +69,7 @@ export class ErrorResponses {
     request: IncomingRequest,
     status: number,
     detail?: string
-  ): HttpResponse<Infer<typeof ProblemJson>> {
+  ): HttpResponse<Infer<typeof SpringErrorJson>> {
     const error = STATUS_CODES[status] ?? 'Error'
     const message = detail ?? error
     if (isBrowser(request)) {

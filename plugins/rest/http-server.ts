@@ -11,7 +11,7 @@ import {
   type PortTls
 } from '../../src/wire/index.js'
 import { rejectCrossOriginMutation } from './access/cross-origin.js'
-import { type Guard, reauthorizeAfterBody } from './access/guard.js'
+import { type AuthGuard, reauthorizeAfterBody } from './access/guard.js'
 import { checkHostHeader } from './access/host-check.js'
 import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
@@ -38,7 +38,7 @@ export interface HttpServerOptions {
   readonly audit?: Logger
   readonly log: Logger
   /** Absent if access control is off. */
-  readonly guard?: Guard | undefined
+  readonly guard?: AuthGuard | undefined
   /** The public host names that browsers may use. Checked only over plain HTTP, and only if access control is off. */
   readonly allowedHosts?: readonly string[]
   /** How long a client may take to send the headers of a request, including the first request on a connection. */

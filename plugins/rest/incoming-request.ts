@@ -35,7 +35,7 @@ export function queryValue({ query }: IncomingRequest, name: string): string | u
 }
 
 /** Returns the value of `HttpRequest.context`. */
-export function requestContext(request: IncomingRequest): string {
+export function requestedContextName(request: IncomingRequest): string {
   const header = request.headers['axoniq-context'] as string | undefined
   const named = queryValue(request, 'context') || queryValue(request, 'AxonIQ-Context') || header
   return request.params.context ?? (named || 'default')

@@ -28,7 +28,7 @@ import {
   resolvePortTls,
   Tls
 } from '../../src/wire/index.js'
-import { createGuard } from './access/guard.js'
+import { createAuthGuard } from './access/guard.js'
 import { currentUserRoute, loginRoutes, plainLoginPage } from './access/login-routes.js'
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
@@ -38,7 +38,7 @@ import { HttpListener } from './http-listener.js'
 import { logMeters } from './meters/log-meters.js'
 import { processMeters } from './meters/process-meters.js'
 import { RequestMeters } from './meters/request-meters.js'
-import { documentRoutes } from './openapi/document-routes.js'
+import { openApiRoutes } from './openapi/document-routes.js'
 import { swaggerRoutes } from './openapi/swagger-routes.js'
 import { NO_DASHBOARD_MESSAGE, rootRoutes, versionRoute } from './page-route.js'
 import { readinessHealth } from './readiness.js'
@@ -80,7 +80,7 @@ export default definePlugin({
     const { hostName, internalHostName } = services.get(MessagingToken).node
     const common = {
       allowedHosts: [hostName, internalHostName, hostname(), ...settings.list('myelin.http.allowed-hosts')],
-      guard: gate && createGuard({ gate, sessions, clientOf }),
+      guard: gate && createAuthGuard({ gate, sessions, clientOf }),
       product: productName(services, settings),
       version: productVersion(services, settings),
       trustProxy,
@@ -97,7 +97,7 @@ export default definePlugin({
     const hasDocument = settings.boolean('springdoc.api-docs.enabled')
     const routes: readonly HttpRoute[] = [
       ...(actuatorPort === undefined ? actuator : []),
-      ...(hasDocument ? documentRoutes(common, () => routes) : []),
+      ...(hasDocument ? openApiRoutes(common, () => routes) : []),
       ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? swaggerRoutes() : []),
       ...rootRoutes(product, contextPath, pages),
       versionRoute(common),

@@ -5,7 +5,7 @@ import { isBrowser, requestPath } from './incoming-request.js'
 export const NO_DASHBOARD_MESSAGE = 'the dashboard is not available: add dashboard to myelin.plugins'
 
 /** The documented response of a route that serves a page. */
-export const HTML_PAGE = {
+export const HTML_RESPONSE_DOC = {
   description: 'The page',
   type: 'text/html',
   schema: Type.String({ examples: ['<!doctype html>'] })

@@ -1,8 +1,8 @@
 import {
-  bindAddress,
   type HealthStatus,
   isEndpointAvailable,
   type PropertyName,
+  parseBindAddress,
   type Settings
 } from '../../src/kernel/index.js'
 
@@ -50,7 +50,7 @@ function pathPrefix(settings: Settings, property: PropertyName): string {
 
 /** Returns the addresses to try in order. The IPv4 wildcard is used only if the machine has no IPv6. */
 function hostsOf(address: string | undefined): readonly string[] {
-  const host = bindAddress(address)
+  const host = parseBindAddress(address)
   return host === undefined ? ['::', '0.0.0.0'] : [host]
 }
 

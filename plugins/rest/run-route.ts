@@ -5,7 +5,7 @@ import { Readable } from 'node:stream'
 import type { Logger } from '../../src/kernel/index.js'
 import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from '../../src/wire/index.js'
 import { checkPermission, contextsToCheck } from './access/guard.js'
-import { type IncomingRequest, parseJsonBody, requestContext } from './incoming-request.js'
+import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
 import { validateRequest } from './openapi/validate-request.js'
 
 const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
@@ -83,7 +83,7 @@ function toHttpRequest(request: IncomingRequest, signal: AbortSignal): HttpReque
     params,
     query: new URLSearchParams(stringify(request.query)),
     headers,
-    context: requestContext(request),
+    context: requestedContextName(request),
     rights,
     from: request.ip,
     signal,

@@ -1,5 +1,5 @@
 import semver from 'semver'
-import { REPLACE_ADVICE } from '../../src/storage/index.js'
+import { REPLACE_NODE_ADVICE } from '../../src/storage/index.js'
 import { BINDINGS, type Binding, findBindingByName } from './bindings.js'
 import { describeBinding, type InstalledBinding } from './installed-binding.js'
 import type { ProbeResult } from './probe.js'
@@ -85,7 +85,7 @@ function noBindingMessage(
 ): string {
   const reasons = skipped.join('; ')
   if (marker !== undefined) {
-    return `${directory} was written by ${marker.binding} ${marker.bindingVersion}. No storage engine can open it on ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin (on Node 22.18 or later, Myelin can open directories written by any earlier engine). Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
+    return `${directory} was written by ${marker.binding} ${marker.bindingVersion}. No storage engine can open it on ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin (on Node 22.18 or later, Myelin can open directories written by any earlier engine). Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
   }
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`

@@ -1,5 +1,5 @@
 import {
-  REPLACE_ADVICE,
+  REPLACE_NODE_ADVICE,
   RESTORE_ADVICE,
   StorageCorruptionError,
   StorageFullError
@@ -50,7 +50,7 @@ export function corruptStoreError(
   cause?: unknown
 ): StorageCorruptionError {
   return new StorageCorruptionError(
-    `The state store in ${directory} is corrupt: ${detail}. Restore the directory from a backup taken together with the event segments and the journal. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`,
+    `The state store in ${directory} is corrupt: ${detail}. Restore the directory from a backup taken together with the event segments and the journal. ${RESTORE_ADVICE}. ${REPLACE_NODE_ADVICE}`,
     { cause }
   )
 }

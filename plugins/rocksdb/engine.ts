@@ -39,4 +39,4 @@ export interface EngineIterator {
 export const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
 export const BLOCK_CACHE_BYTES = 16 * 1024 * 1024
 /** Approximate maximum size of the entries that an iterator returns at a time. */
-export const PAGE_BYTES = 64 * 1024
+export const ITERATOR_PAGE_BYTES = 64 * 1024

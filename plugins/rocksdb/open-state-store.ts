@@ -15,7 +15,7 @@ import { probeBinding } from './probe.js'
 import { ProbeCache } from './probe-cache.js'
 import { currentRuntime, describeRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
-import { type ProbeSources, verifyBinding } from './verify-binding.js'
+import { type CachedProber, verifyBinding } from './verify-binding.js'
 
 export interface StateStoreOptions {
   readonly directory: string
@@ -105,7 +105,7 @@ async function choose(
 ): Promise<InstalledBinding> {
   const runtime = currentRuntime()
   const cache = new ProbeCache(join(directory, 'bindings.json'), runtime)
-  const sources: ProbeSources = {
+  const sources: CachedProber = {
     find: async installed => {
       const known = await cache.find(installed)
       // Probe again if the operator has explicitly selected a binding that failed before, because the problem may have been fixed.

@@ -3,7 +3,7 @@ import type { InstalledBinding } from './installed-binding.js'
 import type { ProbeResult } from './probe.js'
 import type { Runtime } from './runtime.js'
 
-export interface ProbeSources {
+export interface CachedProber {
   find(installed: InstalledBinding): Promise<ProbeResult | undefined>
   store(installed: InstalledBinding, result: ProbeResult): Promise<void>
   probe(installed: InstalledBinding): Promise<ProbeResult>
@@ -13,7 +13,7 @@ export interface ProbeSources {
 export async function verifyBinding(
   installed: InstalledBinding,
   runtime: Runtime,
-  sources: ProbeSources
+  sources: CachedProber
 ): Promise<ProbeResult> {
   const known = knownResult(installed, runtime) ?? (await sources.find(installed))
   if (known !== undefined) return known

@@ -2,7 +2,7 @@
 import { createContext, Script } from 'node:vm'
 import { compileSelection, Search, type Selection, type SelectionResult } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { EvaluatorSteps, PackedEvents, StepRequest, StepResponse } from './evaluator-steps.js'
+import type { EvaluatorApi, EvaluatorRequest, EvaluatorResponse, PackedEvents } from './evaluator-steps.js'
 
 const TAKEN_BYTES_MAX = 64 * 1024
 const SELECT_MS = 50
@@ -12,7 +12,7 @@ let search: Search
 const selections = new Map<string, ReturnType<typeof compileSelection>>()
 const backlog = () => ({ rows: search.waiting.count, textLength: search.waiting.textLength })
 
-const steps: EvaluatorSteps = {
+const steps: EvaluatorApi = {
   start(options) {
     search = new Search(options)
     return { columns: search.columns, scope: search.scope }
@@ -56,7 +56,7 @@ function compiled(selection: Selection): ReturnType<typeof compileSelection> {
 const timed = new Script('step()')
 const context = createContext()
 
-function handleRequest({ step, input, timeoutMs }: StepRequest): StepResponse {
+function handleRequest({ step, input, timeoutMs }: EvaluatorRequest): EvaluatorResponse {
   context.step = () => steps[step](input as never)
   try {
     return { result: timed.runInContext(context, { timeout: timeoutMs }) }
@@ -73,4 +73,4 @@ function handleRequest({ step, input, timeoutMs }: StepRequest): StepResponse {
   }
 }
 
-process.on('message', (request: StepRequest) => process.send!(handleRequest(request)))
+process.on('message', (request: EvaluatorRequest) => process.send!(handleRequest(request)))

@@ -1,4 +1,4 @@
-import type { Scope, SearchOptions, Selection, SelectionResult } from '../../src/search/index.js'
+import type { ScanScope, SearchOptions, Selection, SelectionResult } from '../../src/search/index.js'
 import type { ErrorCode } from '../../src/wire/index.js'
 
 /** The amount of output that is buffered in an evaluator. */
@@ -17,9 +17,9 @@ export interface PackedEvents {
 }
 
 /** The operations that the node can request from an evaluator, one at a time. */
-export interface EvaluatorSteps {
+export interface EvaluatorApi {
   /** Starts a new search, discarding the previous one. */
-  start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
+  start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: ScanScope }
   add(events: PackedEvents): EvaluatorBacklog
   /**
    * Evaluates a persistent stream's selection. If evaluation is slow, it stops early and returns results for a prefix of the batch, so that
@@ -30,12 +30,12 @@ export interface EvaluatorSteps {
   take(countMax: number): EvaluatorBacklog & { readonly messages: readonly Buffer[] }
 }
 
-export interface StepRequest {
-  readonly step: keyof EvaluatorSteps
+export interface EvaluatorRequest {
+  readonly step: keyof EvaluatorApi
   readonly input: unknown
   readonly timeoutMs: number
 }
 
-export type StepResponse =
+export type EvaluatorResponse =
   | { readonly result: unknown }
   | { readonly code: ErrorCode; readonly message: string; readonly isInterrupted?: true }

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { constants, setPriority } from 'node:os'
 import { ServerError } from '../../src/wire/index.js'
-import type { EvaluatorSteps, StepRequest, StepResponse } from './evaluator-steps.js'
+import type { EvaluatorApi, EvaluatorRequest, EvaluatorResponse } from './evaluator-steps.js'
 
 export interface EvaluatorLimits {
   /** myelin.search.memory-max */
@@ -34,7 +34,7 @@ export class Evaluator {
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc']
     })
-    this.#child.on('message', (response: StepResponse) => {
+    this.#child.on('message', (response: EvaluatorResponse) => {
       // An interrupted step may have left a library in an inconsistent state.
       if ('isInterrupted' in response) this.#isTainted = true
       if ('result' in response) this.#pending?.resolve(response.result as never)
@@ -59,14 +59,14 @@ export class Evaluator {
   }
 
   /** Runs one step in the process. Only one step may be in flight at a time. */
-  run<Step extends keyof EvaluatorSteps>(
+  run<Step extends keyof EvaluatorApi>(
     step: Step,
-    input: Parameters<EvaluatorSteps[Step]>[0]
-  ): Promise<ReturnType<EvaluatorSteps[Step]>> {
+    input: Parameters<EvaluatorApi[Step]>[0]
+  ): Promise<ReturnType<EvaluatorApi[Step]>> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
       this.#pending = { resolve, reject }
-      this.#child.send({ step, input, timeoutMs: this.limits.stepTimeoutMs } satisfies StepRequest)
+      this.#child.send({ step, input, timeoutMs: this.limits.stepTimeoutMs } satisfies EvaluatorRequest)
     })
   }
 

@@ -3,16 +3,16 @@ import { Clock, definePlugin, MetricsSource, type Settings } from '../../src/ker
 import { QueryEventsRequest } from '../../src/wire/generated/event.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
+import { PooledEventSelector, PooledEventSelectorToken } from './pooled-event-selector.js'
 import { SearchCall } from './search-call.js'
 import { type SearchLimits, SearchManager, SearchManagerToken } from './search-manager.js'
-import { StreamSelector, StreamSelectorToken } from './stream-selector.js'
 
 /** Provides event and snapshot search (EventStore.QueryEvents), and evaluates the filters of persistent streams. */
 export default definePlugin({
   name: 'search',
   version: '1.0.0',
   kernel: '*',
-  provides: [SearchManagerToken, StreamSelectorToken],
+  provides: [SearchManagerToken, PooledEventSelectorToken],
   requires: [EventStoreToken, Clock],
   extends: [GrpcService, MetricsSource, EventSelector],
   register: ({ services, settings }) => {
@@ -23,13 +23,13 @@ export default definePlugin({
     services.add(MetricsSource, bound => bound.get(SearchManagerToken))
     const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
     services.bind(
-      StreamSelectorToken,
-      bound => new StreamSelector({ ...limitsOf(settings), evaluatorsMax }, bound.get(Clock))
+      PooledEventSelectorToken,
+      bound => new PooledEventSelector({ ...limitsOf(settings), evaluatorsMax }, bound.get(Clock))
     )
-    services.add(EventSelector, bound => bound.get(StreamSelectorToken))
-    services.add(MetricsSource, bound => bound.get(StreamSelectorToken))
+    services.add(EventSelector, bound => bound.get(PooledEventSelectorToken))
+    services.add(MetricsSource, bound => bound.get(PooledEventSelectorToken))
   },
-  stop: ({ services }) => services.get(StreamSelectorToken).stop()
+  stop: ({ services }) => services.get(PooledEventSelectorToken).stop()
 })
 
 function searchService(eventStore: EventStore, searches: SearchManager): GrpcService {

@@ -4,7 +4,7 @@ import {
   dcbFeature,
   snapshotFeature
 } from '../../src/eventstore/index.js'
-import type { Scope } from '../../src/search/index.js'
+import type { ScanScope } from '../../src/search/index.js'
 import { readEventContent, ServerError, scanEvent } from '../../src/wire/index.js'
 
 /** Events with consecutive tokens, in their stored encoding. */
@@ -28,12 +28,15 @@ const AGGREGATES_PER_READ = 256
 const NEW_SNAPSHOTS_MAX = 10_000
 
 /** Reads the events within the scope. */
-export function eventSource(store: ContextStore, scope: Scope): SearchSource {
+export function eventSource(store: ContextStore, scope: ScanScope): SearchSource {
   if (scope.aggregateId === undefined) return byToken(store, scope)
   return (store.feature(dcbFeature).isActive ? ofTaggedAggregate : ofAggregate)(store, scope.aggregateId)
 }
 
-async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): SearchSource {
+async function* byToken(
+  store: ContextStore,
+  { fromToken, toToken, sinceMs, newest }: ScanScope
+): SearchSource {
   const head = await store.currentLastToken()
   let next = Math.max(
     fromToken,
@@ -92,7 +95,7 @@ async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Sea
 /** Reads the snapshots of one aggregate or of all aggregates. Snapshots have no tokens, so they are numbered in read order. */
 export async function* snapshotSource(
   store: ContextStore,
-  { aggregateId }: Pick<Scope, 'aggregateId'>,
+  { aggregateId }: Pick<ScanScope, 'aggregateId'>,
   addedMax = NEW_SNAPSHOTS_MAX
 ): SearchSource {
   await store.caughtUp()

@@ -1,7 +1,7 @@
 import { type Findings, reasonOf, type Settings } from '../../src/kernel/index.js'
-import { criticalCertificates, daysUntilExpiry, isExpiring } from './expiry.js'
+import { daysUntilExpiry, isExpiring, monitoredCertificates } from './expiry.js'
 import { formatDate } from './material/key-pair.js'
-import { parseMaterial, readFiles } from './material/material.js'
+import { parseTlsMaterial, readTlsFiles } from './material/material.js'
 import { subjectOf } from './material/names.js'
 import { portConfigs } from './tls-ports.js'
 
@@ -11,8 +11,8 @@ export async function checkTlsFiles(settings: Settings): Promise<Findings> {
   const nowMs = Date.now()
   try {
     for (const config of portConfigs(settings)) {
-      const material = await parseMaterial(config, await readFiles(config), nowMs)
-      for (const certificate of criticalCertificates(material)) {
+      const material = await parseTlsMaterial(config, await readTlsFiles(config), nowMs)
+      for (const certificate of monitoredCertificates(material)) {
         const what = certificate === material.certificate ? 'Certificate' : 'Trusted CA'
         const life = `valid until ${formatDate(certificate.validTo)} (${daysUntilExpiry(certificate, nowMs)} days)`
         findings[isExpiring(certificate, nowMs) ? 'warnings' : 'notes'].push(

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { isIP } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate, type SecureContext } from 'node:tls'
 import { canonicalHost, formatAddress, lookupHost } from '../../src/kernel/index.js'
-import type { PortConfig } from './port-config.js'
+import type { TlsPortConfig } from './port-config.js'
 
 interface Target {
   readonly host: string
@@ -13,7 +13,7 @@ interface Target {
  * Opens a TLS connection to a peer. The peer's certificate must be valid for `host` and signed by a trusted CA. This node presents its own
  * certificate if the peer requests it.
  */
-export function dial({ host, port }: Target, config: PortConfig, secureContext: SecureContext): Socket {
+export function dialTls({ host, port }: Target, config: TlsPortConfig, secureContext: SecureContext): Socket {
   const socket = connect({
     host,
     port,
@@ -42,7 +42,7 @@ function identityProblem(host: string, certificate: PeerCertificate): Error | un
   return problem
 }
 
-function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string, { trust }: PortConfig) {
+function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string, { trust }: TlsPortConfig) {
   switch (code) {
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
       return message

@@ -21,7 +21,7 @@ export function isExpiring(certificate: X509Certificate, nowMs: number): boolean
 }
 
 /** Returns the certificates whose expiry would break a port: the port's own certificate, and the trusted CA that expires last. */
-export function criticalCertificates({ certificate, authority }: TlsMaterial): readonly X509Certificate[] {
+export function monitoredCertificates({ certificate, authority }: TlsMaterial): readonly X509Certificate[] {
   return authority === undefined ? [certificate] : [certificate, authority]
 }
 
@@ -33,7 +33,7 @@ export function tlsHealth(tls: { readonly ports: readonly TlsPortState[] }, cloc
       const nowMs = clock.now()
       const isHealthy = ({ material, reloadError }: TlsPortState) =>
         reloadError === undefined &&
-        !criticalCertificates(material).some(certificate => isExpiring(certificate, nowMs))
+        !monitoredCertificates(material).some(certificate => isExpiring(certificate, nowMs))
       const details = Object.fromEntries(tls.ports.map(port => [port.config.port, describe(port, nowMs)]))
       return { status: tls.ports.every(isHealthy) ? 'UP' : 'WARN', details }
     }

@@ -7,7 +7,7 @@ import type { KeyStoreFile } from './material/key-store.js'
 import { type TlsPolicy, tlsPolicy } from './tls-policy.js'
 
 /** The TLS configuration of one port. */
-export interface PortConfig {
+export interface TlsPortConfig {
   readonly port: TlsPort
   readonly pair: KeyPairFiles
   /** The file of trusted CAs. If undefined, the public CAs are trusted. */
@@ -30,7 +30,7 @@ export type KeyPairFiles =
 const SSL = 'axoniq.axonserver.ssl'
 
 /** Returns a port's TLS configuration, or undefined if the port does not use TLS. Throws if a required property is missing. */
-export function portConfig(settings: Settings, port: TlsPort): PortConfig | undefined {
+export function portConfig(settings: Settings, port: TlsPort): TlsPortConfig | undefined {
   const demand = findTlsEnablingProperty(settings, port)
   if (demand === undefined) return undefined
   const { advertisedHost, internalAdvertisedHost } = nodeIdentity(settings, hostname())
@@ -44,10 +44,10 @@ export function portConfig(settings: Settings, port: TlsPort): PortConfig | unde
   return { ...config, host: advertisedHost, hostProperty: 'hostname' }
 }
 
-type PartialConfig = Omit<PortConfig, 'host' | 'hostProperty'>
+type PartialConfig = Omit<TlsPortConfig, 'host' | 'hostProperty'>
 
 function grpcConfig(settings: Settings, demand: string): PartialConfig {
-  const clientAuth = settings.string(`${SSL}.client-auth`) as PortConfig['clientAuth']
+  const clientAuth = settings.string(`${SSL}.client-auth`) as TlsPortConfig['clientAuth']
   const trust = fileOf(settings, `${SSL}.trust-manager-file`)
   requireTrustFile(clientAuth, `${SSL}.client-auth`, trust, `${SSL}.trust-manager-file`)
   return {
@@ -122,8 +122,8 @@ function httpPair(settings: Settings, demand: string): KeyPairFiles {
   return { kind: 'keyStore', store: { ...store, password, alias: settings.string('server.ssl.key-alias') } }
 }
 
-function principalOf(settings: Settings): PortConfig['principal'] {
-  return settings.string(`${SSL}.client-cert-principal`) as PortConfig['principal']
+function principalOf(settings: Settings): TlsPortConfig['principal'] {
+  return settings.string(`${SSL}.client-cert-principal`) as TlsPortConfig['principal']
 }
 
 /** Returns the configured PEM files. Each file has a list of candidate properties, and the first property that is set wins. */
@@ -147,7 +147,7 @@ function pemOf(
 
 /** Throws if client certificates are enabled without a trust file. Otherwise any certificate from a public CA would be accepted. */
 function requireTrustFile(
-  clientAuth: PortConfig['clientAuth'],
+  clientAuth: TlsPortConfig['clientAuth'],
   property: string,
   trust: ConfiguredFile | undefined,
   trustProperty: string

@@ -1,7 +1,7 @@
 import { type Clock, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
-import { criticalCertificates, daysUntilExpiry, isExpiring } from './expiry.js'
+import { daysUntilExpiry, isExpiring, monitoredCertificates } from './expiry.js'
 import { formatDate } from './material/key-pair.js'
-import { type FileContents, parseMaterial, readFiles } from './material/material.js'
+import { type FileContents, parseTlsMaterial, readTlsFiles } from './material/material.js'
 import { subjectOf } from './material/names.js'
 import type { TlsPortState } from './tls-port-state.js'
 
@@ -49,12 +49,12 @@ export class CertificateReloader {
     const { log, clock } = this.options
     const { config, material: served } = port
     try {
-      const files = await readFiles(config)
+      const files = await readTlsFiles(config)
       if (isSame(files, served.files)) {
         port.reloadError = undefined
         return
       }
-      const material = await parseMaterial(config, files, clock.now())
+      const material = await parseTlsMaterial(config, files, clock.now())
       port.serve(material)
       const { certificate, warnings } = material
       log.info(
@@ -77,7 +77,7 @@ export class CertificateReloader {
     const { ports, clock, log } = this.options
     const nowMs = clock.now()
     for (const port of ports) {
-      const certificate = criticalCertificates(port.material).find(one => isExpiring(one, nowMs))
+      const certificate = monitoredCertificates(port.material).find(one => isExpiring(one, nowMs))
       const isDue = nowMs - (this.#remindedMs.get(port) ?? Number.NEGATIVE_INFINITY) >= REMINDER_MS
       if (!isDue || certificate === undefined) continue
       this.#remindedMs.set(port, nowMs)

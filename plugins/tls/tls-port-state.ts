@@ -3,10 +3,10 @@ import type { SecureContext, Server, TLSSocket, TlsOptions } from 'node:tls'
 import { checkServerIdentity } from 'node:tls'
 import type { Clock, Logger } from '../../src/kernel/index.js'
 import type { PortTls } from '../../src/wire/index.js'
-import { HandshakeLog } from './handshake-log.js'
+import { HandshakeFailureLog } from './handshake-failure-log.js'
 import type { TlsMaterial } from './material/material.js'
 import { commonNameOf, subjectOf, uriOf } from './material/names.js'
-import type { PortConfig } from './port-config.js'
+import type { TlsPortConfig } from './port-config.js'
 
 const HANDSHAKE_MS_MAX = 10_000
 
@@ -14,15 +14,15 @@ const HANDSHAKE_MS_MAX = 10_000
 export class TlsPortState implements PortTls {
   /** Why the updated files were rejected. Undefined if the port is serving the current files. */
   reloadError: string | undefined
-  readonly handshakes: HandshakeLog
+  readonly handshakes: HandshakeFailureLog
   readonly #servers = new Set<Server>()
 
   constructor(
-    readonly config: PortConfig,
+    readonly config: TlsPortConfig,
     public material: TlsMaterial,
     options: { readonly clock: Clock; readonly log: Logger }
   ) {
-    this.handshakes = new HandshakeLog(config.port, options)
+    this.handshakes = new HandshakeFailureLog(config.port, options)
   }
 
   get options(): TlsOptions {

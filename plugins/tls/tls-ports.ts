@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, type Settings, token } from '../../src/kernel/index.js'
 import { findTlsEnablingProperty, type PortTls, type Tls, type TlsPort } from '../../src/wire/index.js'
-import { dial } from './dial.js'
-import { parseMaterial, readFiles } from './material/material.js'
-import { type PortConfig, portConfig } from './port-config.js'
+import { dialTls } from './dial.js'
+import { parseTlsMaterial, readTlsFiles } from './material/material.js'
+import { portConfig, type TlsPortConfig } from './port-config.js'
 import { CertificateReloader } from './renewal.js'
 import { TlsPortState } from './tls-port-state.js'
 
@@ -25,10 +25,10 @@ export class TlsPorts implements Tls {
   }
 
   /** Loads each port's certificates and starts watching them for renewal. Throws if a file is unusable. */
-  async start(configs: readonly PortConfig[]): Promise<void> {
+  async start(configs: readonly TlsPortConfig[]): Promise<void> {
     const { clock, log, checkIntervalMs } = this.options
     const ports = configs.map(async config => {
-      const material = await parseMaterial(config, await readFiles(config), clock.now())
+      const material = await parseTlsMaterial(config, await readTlsFiles(config), clock.now())
       for (const warning of material.warnings) log.warn({ port: config.port }, warning)
       return [config.port, new TlsPortState(config, material, { clock, log })] as const
     })
@@ -48,7 +48,7 @@ export class TlsPorts implements Tls {
   connect(to: { readonly host: string; readonly port: number }): Socket {
     const internal = this.#ports.get('internal')
     if (internal === undefined) throw new Error('TLS is not configured for connections between nodes')
-    return dial(to, internal.config, internal.material.secure)
+    return dialTls(to, internal.config, internal.material.secure)
   }
 }
 
@@ -71,7 +71,7 @@ export function isTlsEnabled(settings: Settings): boolean {
 }
 
 /** Returns the configuration of every port that uses TLS. Throws if a required property is missing. */
-export function portConfigs(settings: Settings): readonly PortConfig[] {
+export function portConfigs(settings: Settings): readonly TlsPortConfig[] {
   const hasActuatorPort = settings.number('management.server.port') !== settings.number('server.port')
   const names: readonly TlsPort[] = [
     'grpc',

@@ -1,7 +1,7 @@
 import { token } from '../kernel/index.js'
 import type { AccessState } from './access-records.js'
 import type { Grants } from './grants.js'
-import type { Passwords } from './passwords.js'
+import type { PasswordHasher } from './password-hasher.js'
 
 /** Request to create or update an application. */
 export interface SaveApplicationRequest {
@@ -24,7 +24,7 @@ export interface SaveUserRequest {
 /** Manages the cluster's applications and users. Each method resolves once its change is committed and applied on this node. */
 export interface AccessAdministration {
   readonly state: AccessState
-  readonly passwords: Passwords
+  readonly passwords: PasswordHasher
   /** Creates or updates an application. Resolves with its new token, or with '' if the token is unchanged. */
   saveApplication(application: SaveApplicationRequest): Promise<string>
   /** Replaces the application's token and resolves with the new one. The old token stops working. */

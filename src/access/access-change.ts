@@ -7,15 +7,15 @@ export type AccessChange =
   /** If the token is omitted, the application must already exist and keeps its token. */
   | {
       readonly kind: 'saveApplication'
-      readonly application: Omit<ApplicationRecord, 'tokenHash' | 'tokenPrefix'> & Partial<ApplicationToken>
+      readonly application: Omit<ApplicationRecord, 'tokenHash' | 'tokenPrefix'> & Partial<StoredToken>
     }
-  | ({ readonly kind: 'renewToken'; readonly name: string } & ApplicationToken)
+  | ({ readonly kind: 'renewToken'; readonly name: string } & StoredToken)
   | { readonly kind: 'deleteApplication'; readonly name: string }
   /** If the password is omitted, an existing user keeps their password. */
   | { readonly kind: 'saveUser'; readonly user: UserRecord }
   | { readonly kind: 'deleteUser'; readonly name: string }
 
-export type ApplicationToken = Pick<ApplicationRecord, 'tokenHash' | 'tokenPrefix'>
+export type StoredToken = Pick<ApplicationRecord, 'tokenHash' | 'tokenPrefix'>
 
 export const NAME_CHARACTERS_MAX = 255
 

@@ -18,15 +18,15 @@ import { clientNetworkKey } from './client-network-key.js'
 import { allows, formatGrants, type Grants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
 import { LoginBackoff } from './login-backoff.js'
-import { NetworkBackoff } from './network-backoff.js'
 import { PasswordCache } from './password-cache.js'
-import type { Passwords } from './passwords.js'
+import type { PasswordHasher } from './password-hasher.js'
+import { PasswordSprayBackoff } from './password-spray-backoff.js'
 
 export interface AccessControlOptions {
   readonly isClosed: boolean
   /** Returns the cluster's applications and users. Must return a new object after each change. */
   readonly state: () => AccessState
-  readonly passwords: Passwords
+  readonly passwords: PasswordHasher
   readonly authenticators?: readonly Authenticator[]
   /** How long a verified password or an authenticator's result is cached. */
   readonly loginTtlMs: number
@@ -48,7 +48,7 @@ export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
   readonly authenticationCache: AuthenticationCache
   readonly #loginBackoff: LoginBackoff
-  readonly #networkBackoff: NetworkBackoff
+  readonly #networkBackoff: PasswordSprayBackoff
   readonly #watchedCalls = new Set<RevocableCall>()
   /** Rate-limits log lines about unauthenticated callers. It is a separate limiter so that a flood of them cannot hide other rejections. */
   readonly #unauthenticatedLog: LogRateLimiter
@@ -59,7 +59,7 @@ export class AccessControl implements AccessGate {
 
   constructor(private readonly options: AccessControlOptions) {
     this.#loginBackoff = new LoginBackoff(options.clock)
-    this.#networkBackoff = new NetworkBackoff(options.clock)
+    this.#networkBackoff = new PasswordSprayBackoff(options.clock)
     this.#unauthenticatedLog = new LogRateLimiter(options.clock)
     this.#unauthorizedLog = new LogRateLimiter(options.clock)
     this.#passwordCache = new PasswordCache(options.clock, options.loginTtlMs)

@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { ServerError } from '../wire/index.js'
-import type { ApplicationToken } from './access-change.js'
+import type { StoredToken } from './access-change.js'
 
 const CHARACTERS_MIN = 16
 const PREFIX_CHARACTERS = 4
@@ -16,7 +16,7 @@ export function hashToken(token: string): string {
 }
 
 /** Returns the hash and prefix that are stored for a token. Throws AXONIQ-2311 if the token is short enough to be guessed. */
-export function toStoredToken(token: string): ApplicationToken {
+export function toStoredToken(token: string): StoredToken {
   if (token.length < CHARACTERS_MIN)
     throw new ServerError('AXONIQ-2311', `The token must be at least ${CHARACTERS_MIN} characters long`)
   return { tokenHash: hashToken(token), tokenPrefix: token.slice(0, PREFIX_CHARACTERS) }

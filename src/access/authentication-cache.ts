@@ -5,7 +5,7 @@ import { type Identity, ServerError } from '../wire/index.js'
 import type { AuthenticationInput, AuthenticationResult, AuthenticatorChain } from './authenticator-chain.js'
 import { clientNetworkKey } from './client-network-key.js'
 import { type Grants, parseGrants } from './grants.js'
-import { NetworkQuota } from './network-quota.js'
+import { PendingAuthLimiter } from './pending-auth-limiter.js'
 
 interface Caller {
   readonly identity: Identity
@@ -26,7 +26,7 @@ const LOGIN_MS_MAX = 60 * 60_000
 /** Caches the identities that authenticators return, so that most calls do not have to wait for an authenticator. */
 export class AuthenticationCache {
   /** Limits the calls that are waiting to share the result of an authentication already in progress. */
-  readonly waiting = new NetworkQuota(WAITING_LIMITS)
+  readonly waiting = new PendingAuthLimiter(WAITING_LIMITS)
   readonly #byKey = lruCache<string, Caller>(ENTRIES_MAX)
   /** Callers by identity. An entry outlives eviction from the cache for as long as an open stream or a session uses the identity. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()

@@ -5,7 +5,7 @@ import type { AuthenticationRequest, Authenticator, Principal } from './authenti
 import { clientNetworkKey } from './client-network-key.js'
 import { formatGrants, parseGrants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
-import { NetworkQuota } from './network-quota.js'
+import { PendingAuthLimiter } from './pending-auth-limiter.js'
 
 export type AuthenticationInput = Omit<AuthenticationRequest, 'signal'>
 
@@ -17,7 +17,7 @@ export interface AuthenticationResult {
 interface Link {
   readonly authenticator: Authenticator
   /** Each authenticator has its own quota. If one hangs, callers that an earlier authenticator accepts are unaffected. */
-  readonly pending: NetworkQuota
+  readonly pending: PendingAuthLimiter
 }
 
 const DEADLINE_MS = 5_000
@@ -37,7 +37,7 @@ export class AuthenticatorChain {
   ) {
     this.#links = [...authenticators]
       .sort((one, other) => (one.order ?? 0) - (other.order ?? 0))
-      .map(authenticator => ({ authenticator, pending: new NetworkQuota(PENDING_LIMITS) }))
+      .map(authenticator => ({ authenticator, pending: new PendingAuthLimiter(PENDING_LIMITS) }))
     this.#lines = new LogRateLimiter(clock)
   }
 

@@ -26,4 +26,4 @@ export {
 } from './grants.js'
 export { LogRateLimiter } from './log-rate-limiter.js'
 export { rejectOwnAccountChange, requireRemainingAdministrator } from './own-account.js'
-export { Passwords } from './passwords.js'
+export { PasswordHasher } from './password-hasher.js'

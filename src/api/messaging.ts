@@ -25,7 +25,7 @@ const SegmentJson = Type.Object({
 })
 
 /** An event processor of one application. The optional members are present only for streaming processors. */
-export const ComponentProcessorJson = Type.Object({
+export const ApplicationProcessorJson = Type.Object({
   name: Type.String({ examples: ['orders'] }),
   context: ContextName,
   mode: Type.String({ examples: ['Pooled Streaming'] }),
@@ -43,7 +43,7 @@ export const ComponentProcessorJson = Type.Object({
 })
 
 export const ProcessorJson = Type.Object({
-  ...ComponentProcessorJson.properties,
+  ...ApplicationProcessorJson.properties,
   components: Type.Array(ComponentName),
   strategy: Type.String({ description: 'Load-balancing strategy', examples: ['disabled'] })
 })

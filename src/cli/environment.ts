@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandFile } from '../kernel/index.js'
+import type { PluginCommandEntry } from '../kernel/index.js'
 import type { NamedCommand } from './cli-command.js'
 
 export interface StartRequest {
@@ -27,7 +27,7 @@ export interface CliEnvironment {
   /** The commands of built-in plugins. */
   readonly commands: readonly NamedCommand[]
   /** Reads the configuration and lists the commands of the plugins in `myelin.plugins`. */
-  findCommands(): Promise<readonly CommandFile[]>
+  findCommands(): Promise<readonly PluginCommandEntry[]>
 }
 
 /** Registers commands with the argument parser. Their actions report the exit code through `finish`. */

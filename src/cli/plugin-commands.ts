@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandFile } from '../kernel/index.js'
+import type { PluginCommandEntry } from '../kernel/index.js'
 import type { CliCommand } from './cli-command.js'
 import { addCommand } from './commands/admin/index.js'
 import type { CliEnvironment } from './environment.js'
@@ -33,7 +33,7 @@ export async function addPluginCommands(
   }
 }
 
-async function load({ name, plugin, load }: CommandFile): Promise<CliCommand> {
+async function load({ name, plugin, load }: PluginCommandEntry): Promise<CliCommand> {
   try {
     const command = (await load()) as CliCommand | undefined
     if (command?.summary && typeof command.run === 'function') return command

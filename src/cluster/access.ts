@@ -3,7 +3,7 @@ import {
   type AccessChange,
   type AccessState,
   newToken,
-  type Passwords,
+  type PasswordHasher,
   type SaveApplicationRequest,
   type SaveUserRequest,
   toStoredToken
@@ -15,7 +15,7 @@ import type { Cluster } from './cluster.js'
 export class ClusterAccess implements AccessAdministration {
   constructor(
     private readonly cluster: Pick<Cluster, 'admin' | 'changes'>,
-    readonly passwords: Passwords
+    readonly passwords: PasswordHasher
   ) {}
 
   get state(): AccessState {

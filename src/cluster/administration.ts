@@ -6,7 +6,7 @@ import type { NodeInfo } from './metadata/node-info.js'
 import type { NodeAndRole } from './metadata/records.js'
 
 /** The status of a membership change that has been accepted but has not yet taken effect everywhere. */
-export interface PendingChange {
+export interface PendingChangeStatus {
   readonly changePending: boolean
   /** When the change was accepted, in milliseconds since the epoch, or 0 if none is pending. */
   readonly pendingSince: number
@@ -15,7 +15,7 @@ export interface PendingChange {
 }
 
 /** A replication group, as reported to operators. */
-export interface GroupInfo extends PendingChange {
+export interface GroupInfo extends PendingChangeStatus {
   readonly name: string
   /** The name of the leader's node, or null if there is no leader. */
   readonly leader: string | null
@@ -25,7 +25,7 @@ export interface GroupInfo extends PendingChange {
 }
 
 /** A context, as reported to operators. */
-export interface ContextDescription extends PendingChange {
+export interface ContextDescription extends PendingChangeStatus {
   readonly context: string
   readonly replicationGroup: string
   readonly metaData: Readonly<Record<string, string>>

@@ -5,7 +5,7 @@ import type {
   ContextDescription,
   CreateContextOptions,
   GroupInfo,
-  PendingChange,
+  PendingChangeStatus,
   RemovalOptions
 } from './administration.js'
 import type { Cluster } from './cluster.js'
@@ -309,7 +309,7 @@ export class ClusterAdministration implements Administration {
     return metadata.groupOf(context).members.some(({ node }) => node === name)
   }
 
-  #pending({ revision, changedAtMs }: GroupRecord, contexts: readonly ContextRecord[]): PendingChange {
+  #pending({ revision, changedAtMs }: GroupRecord, contexts: readonly ContextRecord[]): PendingChangeStatus {
     const waiting = contexts.find(({ settled }) => settled < revision)
     if (waiting === undefined) return { changePending: false, pendingSince: 0 }
     const waitsFor = this.options.cluster.reports.waitsFor(waiting.group)

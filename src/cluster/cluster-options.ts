@@ -1,7 +1,7 @@
 import type { NodeCalls } from '../peers/index.js'
 import type { RecoveryFile } from './membership/recovery-file.js'
 import type { NodeServices } from './metadata/component-options.js'
-import type { ChangeSchema } from './metadata/schema.js'
+import type { FieldVersions } from './metadata/schema.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
 
 export interface ClusterOptions
@@ -11,7 +11,7 @@ export interface ClusterOptions
   /** Disconnects the clients of a context that this node no longer serves. `isElsewhere` is true if other nodes still serve it. */
   readonly messaging: { closeContext(name: string, isElsewhere: boolean): void }
   /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
-  readonly schema?: ChangeSchema | undefined
+  readonly schema?: FieldVersions | undefined
   readonly backupsServeMessages: boolean
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean

@@ -1,13 +1,13 @@
 import type { Timer } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
-import { type Components, createComponents } from './components.js'
+import { type ClusterComponents, createComponents } from './components.js'
 import type { SplitBrainObservation } from './health/observation.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
 import { isMemberRemoved } from './replicas/removal-checker.js'
 import { transferLeadership } from './routing/leadership-transfer.js'
-import { Startup } from './startup.js'
+import { ClusterStartup } from './startup.js'
 
 const POLL_MS = 1000
 
@@ -16,23 +16,23 @@ const POLL_MS = 1000
  * cluster of one.
  */
 export class Cluster {
-  readonly admin: Components['admin']
-  readonly changes: Components['changes']
-  readonly router: Components['router']
-  readonly reports: Components['reports']
-  readonly retention: Components['retention']
-  readonly repair: Components['repair']
-  readonly joiner: Components['joiner']
-  readonly rejoiner: Components['rejoiner']
-  readonly bootstrapGuard: Components['bootstrapGuard']
-  readonly quarantine: Components['quarantine']
-  readonly quorumRecovery: Components['quorumRecovery']
+  readonly admin: ClusterComponents['admin']
+  readonly changes: ClusterComponents['changes']
+  readonly router: ClusterComponents['router']
+  readonly reports: ClusterComponents['reports']
+  readonly retention: ClusterComponents['retention']
+  readonly repair: ClusterComponents['repair']
+  readonly joiner: ClusterComponents['joiner']
+  readonly rejoiner: ClusterComponents['rejoiner']
+  readonly bootstrapGuard: ClusterComponents['bootstrapGuard']
+  readonly quarantine: ClusterComponents['quarantine']
+  readonly quorumRecovery: ClusterComponents['quorumRecovery']
   /** All RPCs that other nodes can call on this node. */
   readonly service: NodeService
-  readonly storeSelector: Components['storeSelector']
-  readonly replicas: Components['replication']
-  readonly #components: Components
-  readonly #startup: Startup
+  readonly storeSelector: ClusterComponents['storeSelector']
+  readonly replicas: ClusterComponents['replication']
+  readonly #components: ClusterComponents
+  readonly #startup: ClusterStartup
   readonly #timer: Timer
   readonly #listeners = new Set<() => void>()
   /** The contexts whose clients may connect to this node. */
@@ -65,7 +65,7 @@ export class Cluster {
     }
     this.storeSelector = components.storeSelector
     this.replicas = components.replication
-    this.#startup = new Startup({
+    this.#startup = new ClusterStartup({
       ...options,
       components,
       leave: () => this.#leave(),

@@ -13,19 +13,19 @@ import { AdminGroup } from './metadata/admin-group.js'
 import type { RecoveryDecision } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
-import { Fence } from './recovery/fence.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
 import { recoverReplica } from './recovery/recover-replica.js'
+import { RecoveryFence } from './recovery/recovery-fence.js'
 import { localReplicaSummaries } from './recovery/replica-summaries.js'
 import { ClusterRepair } from './repair/cluster-repair.js'
 import { startFirstElection } from './replicas/first-election.js'
 import { LocalReplicas } from './replicas/local-replicas.js'
 import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
 import { InitialStoreSelector } from './replicas/preserved/initial-store-selector.js'
-import { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
+import { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
 import { PreservedStoreVerifier } from './replicas/preserved/store-verifier.js'
-import { Attester } from './replicas/quarantine/attester.js'
 import { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
+import { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
@@ -43,7 +43,7 @@ export interface LifecycleHooks {
   readonly isStopped: () => boolean
 }
 
-export type Components = Readonly<ReturnType<typeof createComponents>>
+export type ClusterComponents = Readonly<ReturnType<typeof createComponents>>
 
 /** The maximum number of failures in a node report. They usually share a single cause. */
 const FAILING_MAX = 20
@@ -110,7 +110,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
   const joiner = new Joiner({ ...common, admitted: (cluster, nodes) => topology.set(cluster, nodes) })
   const rejoiner = new Rejoiner({ ...common, leave: () => lifeCycle.leave() })
   const bootstrapGuard = new BootstrapGuard({ ...common, discard: () => lifeCycle.leave({ asNew: true }) })
-  const fence = new Fence(common)
+  const fence = new RecoveryFence(common)
 
   // The replicas on this node.
   const leaderOf = (group: number) => reports.leaderOf(group)
@@ -130,7 +130,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     created: (record, member) => startFirstElection(record, member, { ...common, isStopped }),
     failuresChanged: () => reports.notify()
   })
-  const stores = new StoreQueryHandler({
+  const stores = new PreservedStoreHandler({
     ...common,
     hasPreserved: id => metadata().dispositionOf(id, undefined) === 'preserve' && local.hasRemoved(id)
   })
@@ -138,7 +138,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     ...common,
     query: (other, call) => (other === node ? stores.store(call) : rpc.call(other, ClusterRpc.store, call))
   })
-  const attester = new Attester(common)
+  const attester = new ReplicaAttester(common)
   const quarantine: QuarantineManager = new QuarantineManager({
     ...common,
     attest: (other, call) =>

@@ -4,7 +4,7 @@ export {
   type ContextDescription,
   type CreateContextOptions,
   type GroupInfo,
-  type PendingChange,
+  type PendingChangeStatus,
   type RemovalOptions
 } from './administration.js'
 export { createBalancingPlan } from './balancing-plan.js'

@@ -2,15 +2,15 @@ import type { Membership } from '../consensus/index.js'
 import { type NodeService, rpcHandler } from '../peers/index.js'
 import { JoinHandler, type JoinHandlerOptions } from './membership/join-handler.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import { describeRecoveries } from './recovery/fence.js'
-import type { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
-import type { Attester } from './replicas/quarantine/attester.js'
+import { describeRecoveries } from './recovery/recovery-fence.js'
+import type { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
+import type { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import type { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from './rpc/protocol.js'
 
 export interface ClusterServiceOptions extends JoinHandlerOptions {
-  readonly attester: Attester
-  readonly stores: StoreQueryHandler
+  readonly attester: ReplicaAttester
+  readonly stores: PreservedStoreHandler
   readonly reports: NodeReports
   readonly replicaSummaries: () => readonly ReplicaSummary[]
 }

@@ -1,18 +1,18 @@
 import type { GroupPosition, OpenedGroup } from '../consensus/index.js'
 import { ServerError } from '../wire/index.js'
 import type { ClusterOptions } from './cluster-options.js'
-import type { Components } from './components.js'
-import { clusterIdAt } from './metadata/admin-group.js'
+import type { ClusterComponents } from './components.js'
+import { checkpointClusterId } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import {
   assignNewClusterId,
   describeOpenedGroups,
   forceSingleNodeCluster,
-  type SurvivorDecision
+  type PartialRecoveryDecision
 } from './recovery/survivor.js'
 
-export interface StartupOptions extends ClusterOptions {
-  readonly components: Components
+export interface ClusterStartupOptions extends ClusterOptions {
+  readonly components: ClusterComponents
   /** Finishes leaving the cluster. */
   readonly leave: () => Promise<void>
   /** Called once the metadata is loaded and the replicas are open. */
@@ -20,13 +20,13 @@ export interface StartupOptions extends ClusterOptions {
 }
 
 /** Opens a node's Raft groups in a safe order, at startup and again during quorum-loss recovery. */
-export class Startup {
-  constructor(private readonly options: StartupOptions) {}
+export class ClusterStartup {
+  constructor(private readonly options: ClusterStartupOptions) {}
 
   /** Recovers the node's state from disk: first the metadata, then every local replica. */
   async open(): Promise<void> {
     const { eventStore, markers, continueAlone: configuredCluster, clock, log } = this.options
-    const cluster = clusterIdAt((await eventStore.open()).get(ADMIN_GROUP))
+    const cluster = checkpointClusterId((await eventStore.open()).get(ADMIN_GROUP))
     const isInterrupted = cluster !== undefined && (await markers.has('continuing', cluster))
     const by = isInterrupted ? 'a command that was interrupted' : 'myelin.cluster.continue-alone'
     await this.#openGroups(await eventStore.openLog(), isInterrupted ? cluster : configuredCluster, {
@@ -47,7 +47,7 @@ export class Startup {
    * Closes all groups and reopens them as if the node had been started with `myelin.cluster.continue-alone`. After a crash, a marker file
    * makes the next startup resume the recovery.
    */
-  async reopenAlone(decision: SurvivorDecision): Promise<void> {
+  async reopenAlone(decision: PartialRecoveryDecision): Promise<void> {
     const { eventStore, consensus, markers, randomId, exit } = this.options
     const { admin, topology, fence, rejoiner, local } = this.options.components
     const { checkpointer } = eventStore
@@ -79,7 +79,7 @@ export class Startup {
   async #openGroups(
     logs: readonly OpenedGroup[],
     lostCluster: string | undefined,
-    decision: SurvivorDecision
+    decision: PartialRecoveryDecision
   ): Promise<void> {
     const { eventStore, link, log, leave, opened } = this.options
     const { admin, relocation, ownRecord, bootstrapGuard, fence, local, rejoiner, quarantine } =
@@ -113,7 +113,7 @@ export class Startup {
   async #openMetadata(
     logs: readonly OpenedGroup[],
     lostCluster: string | undefined,
-    decision: SurvivorDecision
+    decision: PartialRecoveryDecision
   ): Promise<GroupPosition | undefined> {
     const { eventStore, consensus, link, markers, randomId } = this.options
     const { admin } = this.options.components
@@ -123,7 +123,7 @@ export class Startup {
       lostCluster !== undefined && (await forceSingleNodeCluster(lostCluster, groups, this.options))
     const newId = randomId()
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
-    const oldId = clusterIdAt(checkpoint)
+    const oldId = checkpointClusterId(checkpoint)
     // Switch to the new cluster id before any group runs. Otherwise the survivor would notify the old cluster's nodes of their removal, and
     // those nodes would leave the cluster.
     link.setCluster(isSurvivor ? newId : oldId)
@@ -139,7 +139,7 @@ export class Startup {
       // time would reconnect this node to the old cluster.
       await assignNewClusterId(admin, { cluster: newId, decision }, this.options)
       await checkpointer.run()
-      if (clusterIdAt(checkpointer.newest(ADMIN_GROUP)) !== lostCluster)
+      if (checkpointClusterId(checkpointer.newest(ADMIN_GROUP)) !== lostCluster)
         await markers.remove('continuing', lostCluster)
     } else link.setCluster(admin.metadata.cluster ?? oldId)
     return position

@@ -7,7 +7,7 @@ export {
   NotLeaderError,
   NotStoredError,
   OutcomeUnknownError,
-  RetryReadError
+  RetryableReadError
 } from './driver/errors.js'
 export type { GroupStatus, PeerStatus } from './driver/group/status.js'
 export { BOOTSTRAP_TERM } from './driver/members/membership.js'

@@ -46,7 +46,7 @@ function isHost(text: string): boolean {
 }
 
 /** Converts a property value to the host to listen on. Returns undefined, meaning all interfaces, if the value is empty or unset. */
-export function bindAddress(written: string | undefined): string | undefined {
+export function parseBindAddress(written: string | undefined): string | undefined {
   return written ? stripIpv6Brackets(written).replace(/\.$/, '') : undefined
 }
 

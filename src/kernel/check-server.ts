@@ -1,5 +1,5 @@
-import { type CheckResult, checkConfiguration } from './config/check.js'
-import { type LoadOptions, readConfiguration } from './config/configuration.js'
+import { type ConfigCheckOutput, checkConfiguration } from './config/check.js'
+import { type ConfigLoadOptions, readConfiguration } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import { KernelError } from './kernel-error.js'
 import { selectPlugins } from './loader/select-plugins.js'
@@ -8,8 +8,8 @@ import { readProduct } from './product.js'
 
 /** Implements `myelin config check`: reads the configuration and loads, validates and orders the plugins, without starting them. */
 export async function checkServerConfiguration(
-  options: Omit<LoadOptions, 'declarations'>
-): Promise<CheckResult> {
+  options: Omit<ConfigLoadOptions, 'declarations'>
+): Promise<ConfigCheckOutput> {
   const { plugins, declarations, warnings, problem } = await trySelectPlugins(options)
   const findings = await runPluginChecks(plugins, { ...options, declarations })
   const problems = problem === undefined ? findings.problems : [problem]
@@ -28,7 +28,7 @@ interface LoadedSelection {
 
 const NO_PLUGINS: LoadedSelection = { plugins: [], declarations: [], warnings: [] }
 
-async function trySelectPlugins(options: Omit<LoadOptions, 'declarations'>): Promise<LoadedSelection> {
+async function trySelectPlugins(options: Omit<ConfigLoadOptions, 'declarations'>): Promise<LoadedSelection> {
   try {
     const { settings, problems } = readConfiguration(options)
     if (problems.length > 0) return NO_PLUGINS
@@ -41,7 +41,7 @@ async function trySelectPlugins(options: Omit<LoadOptions, 'declarations'>): Pro
   }
 }
 
-async function runPluginChecks(plugins: readonly Plugin[], options: LoadOptions): Promise<Findings> {
+async function runPluginChecks(plugins: readonly Plugin[], options: ConfigLoadOptions): Promise<Findings> {
   const checks = plugins.flatMap(({ check }) => check ?? [])
   if (checks.length === 0) return { problems: [], warnings: [], notes: [] }
   const { settings } = readConfiguration(options)

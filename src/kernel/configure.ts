@@ -1,8 +1,8 @@
 import {
   type Configuration,
-  type ConfigurationResult,
   readConfiguration,
-  requireValidConfiguration
+  requireValidConfiguration,
+  type UncheckedConfiguration
 } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import type { ConfigurationInputs } from './config/sources/gather.js'
@@ -16,7 +16,7 @@ export type ProcessInputs = Omit<ConfigurationInputs, 'file'>
  * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may
  * declare them. Throws KERNEL_CONFIGURATION if a value is invalid.
  */
-export function readInitialConfiguration(inputs: ProcessInputs): ConfigurationResult {
+export function readInitialConfiguration(inputs: ProcessInputs): UncheckedConfiguration {
   return withKernelError(() => {
     const reading = readConfiguration(inputs)
     if (reading.problems.length > 0) throw new ConfigurationError(reading.problems)
@@ -26,7 +26,7 @@ export function readInitialConfiguration(inputs: ProcessInputs): ConfigurationRe
 
 /** Returns the final configuration, reading it a second time if any plugin declares properties. Throws KERNEL_CONFIGURATION. */
 export function readFinalConfiguration(
-  first: ConfigurationResult,
+  first: UncheckedConfiguration,
   inputs: ProcessInputs,
   declarations: readonly PropertyDeclaration[]
 ): Configuration {

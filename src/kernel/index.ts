@@ -1,19 +1,19 @@
 // Nearly every module and test imports this file, so it exports only interfaces and small helpers. To run a kernel, import kernel.ts.
 export {
   ADDRESS_FORMATS,
-  bindAddress,
   canonicalHost,
   formatAddress,
   isSameHost,
   lookupAddresses,
   lookupHost,
   parseAddress,
+  parseBindAddress,
   stripIpv6Brackets
 } from './address.js'
 export { BackgroundTask } from './async/background-task.js'
 export { batched, coalesced } from './async/batching.js'
 export { DelayedTask } from './async/delayed-task.js'
-export { InFlight } from './async/in-flight.js'
+export { InFlightTracker } from './async/in-flight-tracker.js'
 export { KeyedQueue } from './async/keyed-queue.js'
 export { Mutex } from './async/mutex.js'
 export { Semaphore } from './async/semaphore.js'
@@ -23,12 +23,12 @@ export { Throttle } from './async/throttle.js'
 export { TIMED_OUT, withTimeout } from './async/timeout.js'
 export { Clock, systemClock, type Timer } from './clock.js'
 export { defaultBoolean, defaultNumber } from './config/defaults.js'
-export { ConfigurationReport, type EffectiveProperty, MASK } from './config/effective.js'
+export { ConfigurationReport, type EffectiveProperty, SECRET_MASK } from './config/effective.js'
 export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/formats.js'
 export { nodeIdentity } from './config/node-identity.js'
 export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
-export { findExposures } from './config/security/exposures.js'
+export { findMtlsBypasses } from './config/security/exposures.js'
 export { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './config/security/tls-settings.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
@@ -39,9 +39,9 @@ export type { Kernel, KernelOptions } from './kernel.js'
 export { reasonOf } from './kernel-error.js'
 export { KERNEL_ERRORS } from './kernel-error-table.js'
 export { DashboardAddress, KernelInfo, type KernelPhase } from './kernel-info.js'
-export type { CommandFile } from './loader/plugin-commands.js'
+export type { PluginCommandEntry } from './loader/plugin-commands.js'
 export { Logger, type LogMethod, silentLogger } from './logger.js'
-export { LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.js'
+export { LOG_LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.js'
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'

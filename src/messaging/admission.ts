@@ -2,7 +2,7 @@ import { type MetaDataText, ServerError } from '../wire/index.js'
 import type { ServedContexts } from './peers/served-contexts.js'
 
 /** The work that a stopping node must still complete. */
-export interface InFlightWork {
+export interface DrainPolicy {
   /** Returns true if a new message with this sender and metadata is needed to complete the work. */
   needs(clientId: string, metaData: () => MetaDataText): boolean
 }
@@ -11,10 +11,10 @@ export interface InFlightWork {
  * Admission control: decides whether this node accepts new streams and messages. The `check` methods throw AXONIQ-1400 to reject a stream
  * or message. All messaging components share one instance.
  */
-export class Admission {
+export class AdmissionControl {
   #isLeaving = false
   #isClosed = false
-  #work: InFlightWork | undefined
+  #work: DrainPolicy | undefined
 
   constructor(private readonly contexts?: Pick<ServedContexts, 'check'>) {}
 
@@ -28,13 +28,13 @@ export class Admission {
   }
 
   /** Starts rejecting new handler streams. Messages are still accepted until `close`, because handlers on other nodes can process them. */
-  leave(work: InFlightWork): void {
+  leave(work: DrainPolicy): void {
     this.#isLeaving = true
     this.#work = work
   }
 
   /** Starts rejecting all new streams and messages, except the messages that `work` needs. */
-  close(work?: InFlightWork): void {
+  close(work?: DrainPolicy): void {
     this.#isLeaving = true
     this.#isClosed = true
     this.#work = work

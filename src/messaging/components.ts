@@ -1,5 +1,5 @@
 import type { Clock } from '../kernel/index.js'
-import type { Admission } from './admission.js'
+import type { AdmissionControl } from './admission.js'
 import type { ClientRegistry } from './clients/client-registry.js'
 import type { CommandRouter } from './command/command-router.js'
 import type { ServedContexts } from './peers/served-contexts.js'
@@ -10,7 +10,7 @@ import type { QueryRouter } from './query/query-router.js'
 export interface MessagingComponents {
   readonly clock: Clock
   readonly served: ServedContexts
-  readonly admission: Admission
+  readonly admission: AdmissionControl
   readonly clients: ClientRegistry
   readonly commands: CommandRouter
   readonly queries: QueryRouter

@@ -1,7 +1,7 @@
 import { type Clock, type Logger, type Timer, token } from '../kernel/index.js'
 import type { NodeCalls } from '../peers/index.js'
 import { ClusterActivity } from './activity/cluster-activity.js'
-import { Admission } from './admission.js'
+import { AdmissionControl } from './admission.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
 import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
@@ -15,14 +15,14 @@ import { ClientBalancer } from './placement/client-balancer.js'
 import { ClientMover } from './placement/client-mover.js'
 import { ClientPlacement } from './placement/client-placement.js'
 import type { HeartbeatOptions } from './platform/heartbeat-monitor.js'
-import { Instructions, type InstructionsOptions } from './platform/instructions.js'
+import { type InstructionOptions, InstructionTracker } from './platform/instruction-tracker.js'
 import { Platform } from './platform/platform.js'
-import { Topology } from './platform/topology.js'
+import { TopologyPublisher } from './platform/topology-publisher.js'
 import { EventProcessors } from './processor/event-processors.js'
 import { ProcessorBalancer } from './processor/processor-balancer.js'
 import { ProcessorReports } from './processor/processor-reports.js'
 import { QueryRouter } from './query/query-router.js'
-import type { QueryOptions } from './query/shared-query-state.js'
+import type { QueryOptions } from './query/query-router-state.js'
 
 /** The name and addresses of this node. Port numbers may not be known until the listeners have started. */
 export interface MessagingNode {
@@ -37,7 +37,7 @@ export interface MessagingNode {
 export interface MessagingOptions {
   readonly commands: RouterOptions
   readonly queries: QueryOptions
-  readonly instructions: InstructionsOptions
+  readonly instructions: InstructionOptions
   readonly heartbeat: HeartbeatOptions
   readonly peers: PeerOptions
   /** Length of the sliding window for latency percentiles and maxima. */
@@ -60,12 +60,12 @@ export class Messaging {
   readonly node: MessagingNode
   /** Tracks which nodes serve the clients of each context. */
   readonly served: ServedContexts
-  readonly admission: Admission
+  readonly admission: AdmissionControl
   readonly clients: ClientRegistry
-  readonly topology = new Topology()
+  readonly topology = new TopologyPublisher()
   readonly commands: CommandRouter
   readonly queries: QueryRouter
-  readonly instructions: Instructions
+  readonly instructions: InstructionTracker
   readonly platform: Platform
   readonly processors: EventProcessors
   readonly processorBalancer: ProcessorBalancer
@@ -85,7 +85,7 @@ export class Messaging {
     const { clock, log, randomId, node } = deps
     this.node = node
     this.served = new ServedContexts(node.name)
-    this.admission = new Admission(this.served)
+    this.admission = new AdmissionControl(this.served)
     this.clients = new ClientRegistry(randomId, clock)
     const { served, admission, clients, topology } = this
     const routerDeps = { clock, log, randomId, clients, handlers: topology, admission }
@@ -94,7 +94,7 @@ export class Messaging {
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
-    this.instructions = new Instructions(options.instructions, clock, randomId)
+    this.instructions = new InstructionTracker(options.instructions, clock, randomId)
     const processors = new ProcessorReports(clock, options.processorInfoTimeoutMs)
     this.platform = new Platform(options.heartbeat, {
       clock,

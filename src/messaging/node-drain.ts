@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '../kernel/index.js'
 import type { MessagingComponents } from './components.js'
-import { WorkInProgress } from './work-in-progress.js'
+import { DrainTracker } from './drain-tracker.js'
 
 /** The messaging components that take part in draining a node. */
 export interface DrainingNode
@@ -39,7 +39,7 @@ export function drainNode(messaging: DrainingNode, deps: DrainDeps, timeoutMs: n
 
 class NodeDrain {
   readonly #startedAtMs: number
-  readonly #work: WorkInProgress
+  readonly #work: DrainTracker
   /** Ids of the streams that were asked to reconnect. A client that comes back has a new stream id, and so is asked again. */
   readonly #reconnectRequested = new Set<string>()
   /** Monotonic time at which the last client or peer stopped using this node. Undefined while the node is in use. */
@@ -52,7 +52,7 @@ class NodeDrain {
     private readonly done: () => void
   ) {
     this.#startedAtMs = deps.clock.monotonicMs()
-    this.#work = new WorkInProgress(node.commands, node.queries, this.#startedAtMs)
+    this.#work = new DrainTracker(node.commands, node.queries, this.#startedAtMs)
   }
 
   start(): void {

@@ -3,7 +3,7 @@ export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RejectedCall } from './calls/rejected-call.js'
-export { Forwarding } from './forwarding/forwarding.js'
+export { CallForwarder } from './forwarding/call-forwarder.js'
 export type { ForwardingOptions } from './forwarding/forwarding-state.js'
 export { ObservedStream } from './forwarding/observed-stream.js'
 export * from './frames/index.js'
@@ -15,7 +15,7 @@ export {
   type PeerAddress,
   type PeerTarget
 } from './node-calls.js'
-export { type PeerHandshake, type PeerInfo, PeerLink } from './peer-link.js'
+export { PeerConnectivity, type PeerHandshake, type PeerInfo } from './peer-connectivity.js'
 export { RefusalLog } from './refusal-log.js'
 export { defineRpc, RAW_BYTES, RpcClient, type RpcMethod, rpcHandler } from './rpc.js'
 export { ClientMethods, NodeService, ServedMethods } from './served-methods.js'

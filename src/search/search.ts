@@ -2,8 +2,8 @@ import { readEventContent, ServerError } from '../wire/index.js'
 import { EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
 import type { RowSink } from './pipeline/row.js'
 import { RowBuffer } from './pipeline/row-buffer.js'
-import { deriveScanScope, type Scope } from './pipeline/scope.js'
-import { compileStage, limit } from './pipeline/stages.js'
+import { deriveScanScope, type ScanScope } from './pipeline/scope.js'
+import { compileStage, limitStage } from './pipeline/stages.js'
 import { Parser } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
 
@@ -26,7 +26,7 @@ export interface SearchOptions {
  */
 export class Search {
   readonly columns: readonly string[]
-  readonly scope: Scope
+  readonly scope: ScanScope
   readonly waiting: RowBuffer
   readonly #first: RowSink
 
@@ -39,7 +39,7 @@ export class Search {
       return stage
     })
     if (!query.stages.some(term => term.kind === 'call' && term.name === 'limit'))
-      stages.push(limit(options.defaultLimit, columns))
+      stages.push(limitStage(options.defaultLimit, columns))
     this.scope = deriveScanScope(query, options.defaultLimit)
     const isShown = (column: string) =>
       column === 'token' ? this.scope.aggregateId === undefined : column !== 'tags' || options.hasTags

@@ -4,7 +4,7 @@ import { Compiler } from './expressions/compiler.js'
 import { type ColumnReader, EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
 import { jsonPath } from './expressions/json-path.js'
 import { xmlPath } from './expressions/xml-path.js'
-import { FILTERS } from './pipeline/stages.js'
+import { FILTER_FUNCTIONS } from './pipeline/stages.js'
 import { Parser } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
 import { isTrue, textOf, type Value } from './values/value.js'
@@ -53,8 +53,9 @@ function compileFilter(filter: string): (cells: ColumnReader) => boolean {
   if (sinceMs !== undefined)
     throw new QueryError(0, 'a filter cannot have a time window. Use a condition on timestamp instead')
   const conditions = stages.map(term => {
-    if (term.kind === 'call' && FILTERS.has(term.name)) return new Compiler(EVENT_COLUMNS).compile(term)
-    throw new QueryError(term.at, `a filter can contain only conditions (${[...FILTERS].join(' ')})`)
+    if (term.kind === 'call' && FILTER_FUNCTIONS.has(term.name))
+      return new Compiler(EVENT_COLUMNS).compile(term)
+    throw new QueryError(term.at, `a filter can contain only conditions (${[...FILTER_FUNCTIONS].join(' ')})`)
   })
   return cells => conditions.every(condition => isTrue(condition(cells, [])))
 }

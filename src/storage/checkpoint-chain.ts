@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { KeyValueBatch, KeyValueStore } from './key-value-store.js'
-import { REPLACE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from './storage-errors.js'
+import { REPLACE_NODE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from './storage-errors.js'
 
 /** The newest checkpoint in the state store. */
 export interface StoredCheckpoint {
@@ -173,6 +173,6 @@ function decode(number: number, bytes: Buffer): CheckpointRecord {
 
 function corruptionError(detail: string): StorageCorruptionError {
   return new StorageCorruptionError(
-    `The state store in axoniq.axonserver.controldb-path is corrupt: ${detail}. Restore its directory from a backup taken together with the event segments and the journal. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`
+    `The state store in axoniq.axonserver.controldb-path is corrupt: ${detail}. Restore its directory from a backup taken together with the event segments and the journal. ${RESTORE_ADVICE}. ${REPLACE_NODE_ADVICE}`
   )
 }

@@ -65,7 +65,11 @@ export {
   findUncheckpointedTransactions,
   type UncheckpointedTransactions
 } from './segments/recovery/uncheckpointed-transactions.js'
-export { type BeforeReadHook, findCorruption, MISSING_FILE } from './segments/repair/corruption-scan.js'
+export {
+  type BeforeReadHook,
+  findCorruption,
+  MISSING_FILE_REASON
+} from './segments/repair/corruption-scan.js'
 export { repairRecords } from './segments/repair/partial-repair.js'
 export { LocalRecordSource, readIntactEvents } from './segments/repair/record-source.js'
 export { ForeignRecordsError } from './segments/repair/segment-assembler.js'
@@ -99,12 +103,12 @@ export type {
   TokenRange,
   TransactionRecord
 } from './segments/types.js'
-export { RECORDS_BYTES_MAX } from './segments/types.js'
+export { RECORD_READ_BYTES_MAX } from './segments/types.js'
 export { checkDirectoryWritable } from './segments/write/write-probe.js'
 export {
   ForkedStateError,
   REJOIN_ADVICE,
-  REPLACE_ADVICE,
+  REPLACE_NODE_ADVICE,
   RESTORE_ADVICE,
   StorageBusyError,
   StorageCorruptionError,

@@ -30,7 +30,7 @@ export class ForkedStateError extends Error {
  * Appended to every message that suggests restarting a node with empty directories. A node cannot know whether it holds the last replica of
  * a context, so no message ever suggests deleting data.
  */
-export const REPLACE_ADVICE =
+export const REPLACE_NODE_ADVICE =
   'If every context of this node has a leader on another node (run "myelin contexts" on another node to check), this node can also rejoin with empty directories. Move the old directories elsewhere, and keep them until the node has caught up. Otherwise this node may hold the last replica: delete nothing, and see docs/how-to/recover-a-data-directory.md. In either case, a SECONDARY may hold the last copy of old events'
 
 /** Advice for a member that has lost its record of votes or acknowledged entries. It must never use its old member id again. */

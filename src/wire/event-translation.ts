@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { FieldReader, readEmbeddedMessage, readOccurrences } from './scan/field-reader.js'
+import { FieldReader, readEmbeddedMessage, readRepeated } from './scan/field-reader.js'
 import { formatJavaDouble } from './scan/java-double.js'
 import { encodeInt64Fields, wrapMessage } from './scan/splice.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'
@@ -43,7 +43,7 @@ export function toDcbEvent(event: Buffer): Buffer {
     wrapMessage(Dcb.version, revision.length > 0 ? revision : DEFAULT_VERSION),
     wrapMessage(Dcb.payload, lastValue(payload, Payload.data)),
     ...metaData.map(([key, value]) =>
-      wrapMessage(Dcb.metaData, encodePair(Buffer.from(key), encodeAsString(value)))
+      wrapMessage(Dcb.metaData, encodeKeyValuePair(Buffer.from(key), encodeAsString(value)))
     )
   ])
 }
@@ -68,10 +68,10 @@ export function toClassicEvent(
     aggregate === undefined ? EMPTY : encodeAggregateFields(aggregate, sequenceNumber),
     encodeInt64Fields([lastNumber(event, Dcb.timestamp)], Classic.timestamp),
     wrapMessage(Classic.payload, payload),
-    ...readOccurrences(event, Dcb.metaData).map(entry =>
+    ...readRepeated(event, Dcb.metaData).map(entry =>
       wrapMessage(
         Classic.metaData,
-        encodePair(lastValue(entry, Pair.key), wrapMessage(TEXT_VALUE, lastValue(entry, Pair.value)))
+        encodeKeyValuePair(lastValue(entry, Pair.key), wrapMessage(TEXT_VALUE, lastValue(entry, Pair.value)))
       )
     )
   ])
@@ -98,25 +98,25 @@ export function readPayloadType(event: Buffer): Buffer {
 }
 
 /** Encodes a `Tag` or a protobuf map entry. */
-export function encodePair(key: Buffer, value: Buffer): Buffer {
+export function encodeKeyValuePair(key: Buffer, value: Buffer): Buffer {
   return Buffer.concat([wrapMessage(Pair.key, key), wrapMessage(Pair.value, value)])
 }
 
 /** Returns whether a tag key can serve as an aggregate type, which must be non-empty, valid UTF-8. */
-export function isAggregateType(key: Buffer): boolean {
+export function isValidAggregateType(key: Buffer): boolean {
   return key.length > 0 && isUtf8(key)
 }
 
 /** Derives the aggregate of a `TaggedEvent` from its first tag in byte order, ignoring invalid UTF-8. Undefined if no tag qualifies. */
 export function deriveAggregateKey(tagged: Buffer): AggregateKey | undefined {
-  return readOccurrences(tagged, Tagged.tag)
+  return readRepeated(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))
-    .filter(({ type, id }) => isAggregateType(type) && isUtf8(id))
+    .filter(({ type, id }) => isValidAggregateType(type) && isUtf8(id))
     .sort((a, b) => a.type.compare(b.type) || a.id.compare(b.id))[0]
 }
 
 function lastValue(message: Buffer, field: number): Buffer {
-  return readOccurrences(message, field).at(-1) ?? EMPTY
+  return readRepeated(message, field).at(-1) ?? EMPTY
 }
 
 function lastNumber(message: Buffer, field: number): number {

@@ -6,7 +6,7 @@ export {
   type RevocableCall
 } from './access/access-gate.js'
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
-export { CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
+export { ENCODED_CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
 export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
@@ -16,8 +16,8 @@ export { type EventContent, readEventContent, readTagText } from './event-conten
 export {
   type AggregateKey,
   encodeAggregateFields,
-  encodePair,
-  isAggregateType,
+  encodeKeyValuePair,
+  isValidAggregateType,
   readAggregateKey,
   readPayloadType,
   toClassicEvent,
@@ -57,10 +57,10 @@ export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   checkEvents,
   EventScanner,
+  requestsLeaderRead,
   type ScannedEvent,
   scanEvent,
-  scanEventPayloadType,
-  scanReadFromLeader
+  scanEventPayloadType
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
 export { FieldReader, readEmbeddedMessage } from './scan/field-reader.js'
@@ -81,11 +81,11 @@ export { checkMessage, DCB_EVENT_SHAPE, DCB_SNAPSHOT_SHAPE } from './scan/shape.
 export {
   encodeInt64Fields,
   eventWithToken,
-  markSnapshot,
   replaceFields,
   withEmbeddedMessage,
   withInt64,
   withProcessingInstructions,
+  withSnapshotFlag,
   withTimestamp,
   wrapMessage
 } from './scan/splice.js'

@@ -4,7 +4,7 @@ import {
   type AccessState,
   applyAccessChange,
   EMPTY_ACCESS_STATE,
-  Passwords,
+  PasswordHasher,
   parseGrants,
   removeContextGrants,
   toStoredToken
@@ -24,7 +24,7 @@ function application(name: string, token: string, ...roles: string[]) {
 
 function controlWith(state: AccessState) {
   const world = { state }
-  const passwords = new Passwords()
+  const passwords = new PasswordHasher()
   const clock = new ManualClock()
   const control = new AccessControl({
     isClosed: true,

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { LoginBackoff } from '../../src/access/login-backoff.js'
-import { NetworkBackoff } from '../../src/access/network-backoff.js'
+import { PasswordSprayBackoff } from '../../src/access/password-spray-backoff.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('doubles the delay with each further failure', async t => {
@@ -37,7 +37,7 @@ t.test('tracks at most 10,000 keys, and expires them', async t => {
 
 t.test('names that fail repeatedly share one backoff, which does not delay other names', async t => {
   const clock = new ManualClock()
-  const names = new NetworkBackoff(clock)
+  const names = new PasswordSprayBackoff(clock)
   for (let i = 0; i < 20; i++) names.failed('proxy', `user-${i}`)
   names.succeeded('proxy', 'ann')
   t.equal(names.waitMs('proxy', 'bob'), 60_000, "another user's successful login does not reset the backoff")
@@ -51,7 +51,7 @@ t.test('names that fail repeatedly share one backoff, which does not delay other
 
 t.test('tracks at most 10,000 networks, and expires them', async t => {
   const clock = new ManualClock()
-  const names = new NetworkBackoff(clock)
+  const names = new PasswordSprayBackoff(clock)
   for (const network of ['oldest', 'next']) for (let i = 0; i < 6; i++) names.failed(network, `user-${i}`)
   const waits = () => [names.waitMs('oldest', 'ann'), names.waitMs('next', 'ann')]
   for (let i = 0; i < 9_998; i++) names.failed(`network ${i}`, 'ann')

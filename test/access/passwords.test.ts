@@ -1,8 +1,8 @@
 import t from 'tap'
-import { Passwords } from '../../src/access/index.js'
+import { PasswordHasher } from '../../src/access/index.js'
 
 t.test('hashes each password with its own salt', async t => {
-  const passwords = new Passwords()
+  const passwords = new PasswordHasher()
   const [one, other] = await Promise.all([passwords.hash('secret'), passwords.hash('secret')])
   t.match(one, /^scrypt\$16384\$8\$5\$[\w+/=]{24}\$[\w+/=]{44}$/)
   t.not(one, other)
@@ -12,7 +12,7 @@ t.test('hashes each password with its own salt', async t => {
 })
 
 t.test('limits queued password checks, because they share the thread pool with the journal', async t => {
-  const passwords = new Passwords()
+  const passwords = new PasswordHasher()
   const checks = Array.from({ length: 16 }, () => passwords.verify('x', undefined))
   await t.rejects(passwords.verify('x', undefined), { code: 'AXONIQ-1900' })
   await Promise.all(checks)

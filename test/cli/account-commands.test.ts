@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { accountRoutes } from '../../plugins/cluster/routes/account-routes.js'
-import { Passwords } from '../../src/access/index.js'
+import { PasswordHasher } from '../../src/access/index.js'
 import { type Cluster, ClusterAccess } from '../../src/cluster/index.js'
 import type { MetadataChange } from '../../src/cluster/metadata/change.js'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
@@ -17,7 +17,10 @@ async function start(t: Test) {
     const rejection = metadata.apply(change)
     if (rejection !== undefined) throw rejection
   }
-  const access = new ClusterAccess({ admin: { metadata }, changes: { send } } as Cluster, new Passwords())
+  const access = new ClusterAccess(
+    { admin: { metadata }, changes: { send } } as Cluster,
+    new PasswordHasher()
+  )
   const app = await serve(t, accountRoutes(access))
   const url = await app.listen({ port: 0, host: '127.0.0.1' })
   const cwd = t.testdir()

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { balanceProcessor, createContext } from '../../src/cluster/metadata/context-changes.js'
+import { createContext, setAutoBalancing } from '../../src/cluster/metadata/context-changes.js'
 import { EMPTY_STATE } from '../../src/cluster/metadata/records.js'
 
 t.test('a context remembers only its 1,000 most recent auto-balanced event processors', async t => {
@@ -8,7 +8,7 @@ t.test('a context remembers only its 1,000 most recent auto-balanced event proce
     { kind: 'createContext', name: 'a', replicationGroup: 'a', metaData: {} }
   )
   const set = (name: string, isBalanced = true) =>
-    balanceProcessor(state, {
+    setAutoBalancing(state, {
       kind: 'balanceProcessor',
       context: 'a',
       name,

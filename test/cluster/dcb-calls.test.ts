@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { Forwarding } from '../../src/peers/index.js'
+import { CallForwarder } from '../../src/peers/index.js'
 import { AppendEventsResponse } from '../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { source } from '../eventstore/dcb/dcb-fixture.js'
@@ -28,7 +28,7 @@ async function cluster(t: Test) {
     nodes.links.methodsOf(name).serve(dcbServiceOf(eventStore).methods, cluster.router)
   const leader = nodes.node(all[0]!.cluster.router.nodeFor('default', 'leader')!)
   const follower = all.find(node => node !== leader)!
-  const forwarding = new Forwarding({
+  const forwarding = new CallForwarder({
     routes: follower.cluster.router,
     calls: nodes.links.callsOf(follower.name),
     clock: virtualTime,

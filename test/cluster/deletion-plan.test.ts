@@ -1,5 +1,9 @@
 import t from 'tap'
-import { describeClocks, hasJumped, majorityClockOffset } from '../../src/cluster/tiering/clock-quorum.js'
+import {
+  describeClocks,
+  hasClockJumped,
+  majorityClockOffset
+} from '../../src/cluster/tiering/clock-quorum.js'
 import { type DeletionPlanInput, planDeletion } from '../../src/cluster/tiering/deletion-plan.js'
 
 const HOUR = 3_600_000
@@ -35,10 +39,10 @@ t.test('the agreed time range covers the clocks of a majority', async t => {
 
 t.test('clock jumps and wrong clocks are detected', async t => {
   t.same(
-    [0, 900, -900, 1100, -1100].map(ms => hasJumped(at(0), at(ms))),
+    [0, 900, -900, 1100, -1100].map(ms => hasClockJumped(at(0), at(ms))),
     [false, false, false, true, true]
   )
-  t.notOk(hasJumped({ minMs: 0, maxMs: 40_000 }, at(39_000)), 'a different majority is not a jump')
+  t.notOk(hasClockJumped({ minMs: 0, maxMs: 40_000 }, at(39_000)), 'a different majority is not a jump')
   t.equal(
     describeClocks(readings(0, 365 * DAY, -3 * HOUR, 90_000 + 10, undefined), at(0)),
     'n2 is 365 days ahead, n3 is 3 hours behind, n4 is 2 min ahead and n5 is unreachable'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { eventService } from '../../plugins/eventstore/event-service.js'
 import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
-import { Forwarding } from '../../src/peers/index.js'
+import { CallForwarder } from '../../src/peers/index.js'
 import {
   EventWithToken,
   GetAggregateEventsRequest,
@@ -36,7 +36,7 @@ class EventPort {
       limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
       messageBytesMax: 1024 * 1024
     })
-    const forwarding = new Forwarding({
+    const forwarding = new CallForwarder({
       routes: router,
       calls: nodes.links.callsOf(node.name),
       clock: virtualTime,

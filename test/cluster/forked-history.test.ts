@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { Passwords } from '../../src/access/index.js'
+import { PasswordHasher } from '../../src/access/index.js'
 import { ClusterAccess, type Finding } from '../../src/cluster/index.js'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { MessageType } from '../../src/consensus/core/index.js'
@@ -51,7 +51,7 @@ const applicationsOn = ({ cluster }: MemoryNode) =>
   cluster.admin.metadata.access.applications.map(({ name }) => name)
 
 function register({ cluster }: MemoryNode, name: string) {
-  return new ClusterAccess(cluster, new Passwords()).saveApplication({
+  return new ClusterAccess(cluster, new PasswordHasher()).saveApplication({
     name,
     description: '',
     grants: [],

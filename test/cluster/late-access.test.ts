@@ -1,5 +1,5 @@
 import t from 'tap'
-import { hashToken, Passwords } from '../../src/access/index.js'
+import { hashToken, PasswordHasher } from '../../src/access/index.js'
 import { ClusterAccess } from '../../src/cluster/index.js'
 import { createNodes, join } from './memory/memory-nodes.js'
 
@@ -13,7 +13,7 @@ t.test("changing an application's roles through a lagging node keeps its token",
   const { filter } = nodes.network
   nodes.network.filter = (from, to, message) =>
     filter(from, to, message) && !(to === 'b' && message.group === 0)
-  const [early, late] = [a!, b].map(({ cluster }) => new ClusterAccess(cluster, new Passwords()))
+  const [early, late] = [a!, b].map(({ cluster }) => new ClusterAccess(cluster, new PasswordHasher()))
   const shop = { name: 'shop', description: '', metaData: {} }
   const token = await early!.saveApplication({ ...shop, grants: [] })
   const grants = [{ context: 'default', roles: ['USE_CONTEXT' as const] }]

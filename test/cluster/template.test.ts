@@ -1,6 +1,6 @@
 import t from 'tap'
-import { clusterTemplate } from '../../plugins/cluster/routes/cluster-template.js'
-import { hashToken, Passwords } from '../../src/access/index.js'
+import { renderClusterTemplate } from '../../plugins/cluster/routes/cluster-template.js'
+import { hashToken, PasswordHasher } from '../../src/access/index.js'
 import { type ClusterAdministration, readTemplate } from '../../src/cluster/index.js'
 import { ServerProcess } from '../support/server-process.js'
 import { createNodes, join, rolesOf, until } from './memory/memory-nodes.js'
@@ -35,12 +35,12 @@ t.test('a template forms its cluster in any join order, and its export forms the
     for (const name of order) await join(await nodes.start(name), a, [])
     await nodes.settled()
     await until('the first node has handed over the context', () => !a.eventStore.has('orders'))
-    await t.rejects(clusterTemplate(nodes.node('c').administration), /c is not a member of _admin/)
+    await t.rejects(renderClusterTemplate(nodes.node('c').administration), /c is not a member of _admin/)
     const { access } = a.cluster.admin.metadata
     const result = {
       access,
       roles: rolesOf(a.administration, 'orders'),
-      exported: await clusterTemplate(a.administration, access)
+      exported: await renderClusterTemplate(a.administration, access)
     }
     await nodes.remove()
     return result
@@ -48,7 +48,7 @@ t.test('a template forms its cluster in any join order, and its export forms the
   const { access, roles, exported } = await form(TEMPLATE, ['c', 'b'])
   t.same(roles, { b: 'PRIMARY', c: 'PASSIVE_BACKUP' })
   t.equal(access.applications[0]!.tokenHash, hashToken('a-token-that-is-long-enough'))
-  t.ok(await new Passwords().verify('secret', access.users[0]!.password))
+  t.ok(await new PasswordHasher().verify('secret', access.users[0]!.password))
   t.match(
     exported,
     /code: "007".*retention-time: 30d.*dcbContext: true.*MESSAGING_ONLY.*SECONDARY.*till.*USE_CONTEXT.*root.*ADMIN/s

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { encodeEntry } from '../../src/eventstore/core/entry.js'
-import { encodeOrdered } from '../../src/eventstore/core/state/keys.js'
+import { encodeSortable } from '../../src/eventstore/core/state/keys.js'
 import { DcbEntry } from '../../src/eventstore/features/dcb/dcb-entries.js'
 import { RetentionEntry } from '../../src/eventstore/features/retention/retention-entries.js'
 import {
@@ -290,7 +290,7 @@ t.test(
   async t => {
     const { store } = await Member.open(dcbDisk())
     await append(store, [tagged('0', 'n=0'), tagged('1', 'n=0')])
-    await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeOrdered(1)))
+    await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeSortable(1)))
     t.same(store.state.save().retention, { expiredBefore: 0, deletedBefore: 1 })
     t.same(await source(store, withTag('n=0')), ['1'])
     t.equal((await streamOf(store)).length, 1)

@@ -2,11 +2,11 @@ import fc from 'fast-check'
 import t from 'tap'
 import { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
 import {
-  decodeMarker,
   decodeRun,
+  decodeTimeIndex,
   ExtentIndex,
-  encodeMarker,
   encodeRun,
+  encodeTimeIndex,
   NO_TIMESTAMP
 } from '../../src/eventstore/core/index/extent-index.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
@@ -14,7 +14,7 @@ import { TimeIndex } from '../../src/eventstore/core/index/time-index.js'
 import {
   aggregateBucket,
   contextBucket,
-  encodeOrdered,
+  encodeSortable,
   KeyKind
 } from '../../src/eventstore/core/state/keys.js'
 import { silentLogger } from '../../src/kernel/index.js'
@@ -43,7 +43,7 @@ t.test("keys sort numerically, and one aggregate's key range never includes anot
       fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
       fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
       (a, b) => {
-        t.equal(Math.sign(Buffer.compare(encodeOrdered(a), encodeOrdered(b))), Math.sign(a - b))
+        t.equal(Math.sign(Buffer.compare(encodeSortable(a), encodeSortable(b))), Math.sign(a - b))
       }
     )
   )
@@ -81,7 +81,9 @@ function segmented(times: readonly number[], cuts: ReadonlySet<number>) {
     if (cuts.has(token)) segments.push(new ExtentIndex(token, segments.at(-1)!.timestampMaxMs))
     segments.at(-1)!.add(undefined, 0, time, 0)
   })
-  const sealed = segments.slice(0, -1).map(segment => decodeMarker(segment.extent, encodeMarker(segment)))
+  const sealed = segments
+    .slice(0, -1)
+    .map(segment => decodeTimeIndex(segment.extent, encodeTimeIndex(segment)))
   return { index: new TimeIndex(sealed), inMemory: segments.slice(-1) }
 }
 
@@ -213,11 +215,11 @@ async function writePending(index: AggregateIndex, store: MemoryKeyValueStore): 
   for (const pending of index.pending) {
     for (const [id, run] of pending.runs()) {
       batch.put(
-        Buffer.concat([aggregateBucket(KeyKind.aggregateRun, 1, id), encodeOrdered(pending.extent)]),
+        Buffer.concat([aggregateBucket(KeyKind.aggregateRun, 1, id), encodeSortable(pending.extent)]),
         encodeRun(run)
       )
       const key = Buffer.concat([contextBucket(KeyKind.highestSequence, 1), Buffer.from(id)])
-      batch.put(key, encodeOrdered(run.firstSequence + run.positions.length - 1))
+      batch.put(key, encodeSortable(run.firstSequence + run.positions.length - 1))
     }
   }
   await batch.write({ sync: true })

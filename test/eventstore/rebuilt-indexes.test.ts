@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { NO_SOURCES } from '../../src/eventstore/core/integrity/repairable-files.js'
+import { NO_REPAIR_SOURCES } from '../../src/eventstore/core/integrity/repairable-files.js'
 import { KeyKind } from '../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../src/eventstore/core/state/purge.js'
 import { aggregateFeature } from '../../src/eventstore/index.js'
@@ -87,7 +87,10 @@ t.test(
     t.match(integrity.corrupt, [{ isClosed: true, segments: [{ segment: 0 }] }])
     const context = { name: 'default', group: GROUP }
     await t.rejects(integrity.acceptLoss(context), /the index of event segment 0 of default is missing/)
-    integrity.peers = () => ({ ...NO_SOURCES, records: [leader.store.state.segments.integrity.source] })
+    integrity.peers = () => ({
+      ...NO_REPAIR_SOURCES,
+      records: [leader.store.state.segments.integrity.source]
+    })
     await integrity.repairNow(context)
     await assertSameContent(t, leader, member, 'after the repair')
   }

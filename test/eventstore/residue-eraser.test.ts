@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { Checkpointer } from '../../src/eventstore/core/checkpoint/checkpointer.js'
 import type { Sequencer } from '../../src/eventstore/core/ports.js'
-import { ResidueEraser } from '../../src/eventstore/core/removal/residue-eraser.js'
+import { ReplicaEraser } from '../../src/eventstore/core/removal/replica-eraser.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { SCHEMA } from './transfer-fixture.js'
@@ -26,7 +26,7 @@ t.test(
       counts.journalErasures++
       return async () => true
     }
-    const eraser = new ResidueEraser({
+    const eraser = new ReplicaEraser({
       schema: SCHEMA,
       store,
       sequencer: { beginErasure } as Sequencer,

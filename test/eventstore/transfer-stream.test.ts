@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { createStateStore } from '../../plugins/rocksdb/open-state-store.js'
 import type { StateSink, StateSource } from '../../src/consensus/ports.js'
-import { StateTransfers, type TransferResult } from '../../src/consensus/transfer/index.js'
+import { TransferManager, type TransferResult } from '../../src/consensus/transfer/index.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { NodeFileSystem } from '../../src/storage/index.js'
@@ -33,7 +33,7 @@ async function stream(
 ): Promise<{ pair: StreamPair; sent: TransferResult; received: TransferResult }> {
   const pair = new StreamPair(options)
   const header = { group: GROUP, from: 1, to: 2, term: 5 }
-  const transfers = new StateTransfers({ clock: new ManualClock(), log: silentLogger })
+  const transfers = new TransferManager({ clock: new ManualClock(), log: silentLogger })
   const source = (await from.transfer.openSource()) as StateSource
   const sending = transfers.send({ header, source, open: () => pair.a })
   const receiving = transfers.receive({

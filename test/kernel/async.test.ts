@@ -6,7 +6,7 @@ import {
   batched,
   coalesced,
   DelayedTask,
-  InFlight,
+  InFlightTracker,
   KeyedQueue,
   ManualClock,
   Mutex,
@@ -535,7 +535,7 @@ t.test('Throttle', async t => {
 })
 
 t.test('InFlight.idle waits for failing operations, and for those that start meanwhile', async t => {
-  const inFlight = new InFlight()
+  const inFlight = new InFlightTracker()
   const settle: (() => void)[] = []
   const failing = inFlight.track(new Promise((_, reject) => settle.push(() => reject(new Error('failed')))))
   let isIdle = false

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { checkServerConfiguration } from '../../src/kernel/check-server.js'
 import { loadPlugins } from '../../src/kernel/loader/load-plugins.js'
 import { checkManifest } from '../../src/kernel/loader/manifest-check.js'
-import { readPackageFile } from '../../src/kernel/loader/package-file.js'
+import { readPluginPackageJson } from '../../src/kernel/loader/package-file.js'
 import type { Product } from '../../src/kernel/product.js'
 import { repository } from '../support/repository.js'
 
@@ -230,5 +230,5 @@ t.test('rejects an export, property lists and commands of the wrong type', async
   t.throws(check('a'), /the export must be an object/)
   t.throws(check({ ...valid, owns: [1], config: [null] }), /owns must be an array .*config must be an array/)
   const directory = t.testdir({ 'package.json': '{"myelin":{"commands":{"Moon":"./moon.js"}}}' })
-  t.throws(() => readPackageFile(directory, 'a'), /must map lowercase command names/)
+  t.throws(() => readPluginPackageJson(directory, 'a'), /must map lowercase command names/)
 })

@@ -6,7 +6,7 @@ import { ManualClock } from '../../src/kernel/index.js'
 import { beginFrame, callNode, FrameKind, NodeCallError, parseFrameHeader } from '../../src/peers/index.js'
 import {
   type GrpcMethod,
-  listMethod,
+  listStreamMethod,
   type UnaryCall,
   unaryMethod,
   unknownContextError
@@ -146,7 +146,7 @@ t.test('empty messages count toward flow control', async t => {
 
 t.test('a caller that pauses after every message still receives all of a long response', async t => {
   const list = Array.from({ length: 2000 }, (_, i) => Buffer.from(`${i}`.padEnd(1000)))
-  const nodes = linkNodes(['a', 'b'], { b: [listMethod(path, () => list, { anyContext })] })
+  const nodes = linkNodes(['a', 'b'], { b: [listStreamMethod(path, () => list, { anyContext })] })
   const received = new CallRecorder()
   const call = nodes.callsOf('a').open(
     'b',
@@ -359,7 +359,7 @@ t.test('a peer cannot open a call on a connection that this node initiated', asy
 })
 
 t.test('a call that ends without a response fails', async t => {
-  const nodes = linkNodes(['a', 'b'], { b: [listMethod(path, () => [], { anyContext })] })
+  const nodes = linkNodes(['a', 'b'], { b: [listStreamMethod(path, () => [], { anyContext })] })
   await t.rejects(callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(1), { timeoutMs: 5000 }), {
     code: 'AXONIQ-0001',
     message: /without a response/

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
-import { callNode, Forwarding } from '../../src/peers/index.js'
+import { CallForwarder, callNode } from '../../src/peers/index.js'
 import { forwardedRights } from '../../src/wire/access/forwarded-caller.js'
 import type { GrpcMethod, ServerCall } from '../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, CallRights, encodeCaller, NO_RIGHTS } from '../../src/wire/index.js'
@@ -43,7 +43,7 @@ function twoNodes(method: GrpcMethod, isClosed = true) {
     const clock = new ManualClock()
     const routes = new FakeRoutes(node, clock)
     routes.learn({ leader: 'leader' })
-    const forwarding = new Forwarding({
+    const forwarding = new CallForwarder({
       routes: routes,
       clock,
       calls: links.callsOf(node),

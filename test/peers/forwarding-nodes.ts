@@ -1,5 +1,5 @@
 import { ManualClock } from '../../src/kernel/index.js'
-import { Forwarding, type ForwardingOptions } from '../../src/peers/index.js'
+import { CallForwarder, type ForwardingOptions } from '../../src/peers/index.js'
 import type {
   CallRoute,
   GrpcMethod,
@@ -54,7 +54,7 @@ export class FakeRoutes implements RouteResolver {
 /** A node whose service accepts appends only while the node is the leader, like the event store. */
 export class StoreNode {
   readonly routes: FakeRoutes
-  readonly forwarding: Forwarding
+  readonly forwarding: CallForwarder
   readonly served: GrpcMethod[]
   isLeader = false
   /** Runs when a complete append has arrived, before the service accepts or rejects it. */
@@ -71,7 +71,7 @@ export class StoreNode {
   ) {
     this.routes = new FakeRoutes(name, nodes.clock)
     this.served = this.#methods()
-    this.forwarding = new Forwarding({
+    this.forwarding = new CallForwarder({
       routes: this.routes,
       calls: nodes.links.callsOf(name),
       clock: nodes.clock,

@@ -3,8 +3,8 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { getPriority } from 'node:os'
 import t from 'tap'
 import { Evaluator } from '../../plugins/search/evaluator.js'
+import { PooledEventSelector } from '../../plugins/search/pooled-event-selector.js'
 import { type SearchLimits, SearchManager } from '../../plugins/search/search-manager.js'
-import { StreamSelector } from '../../plugins/search/stream-selector.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 const LIMITS = { concurrentMax: 2, heapBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
@@ -85,7 +85,7 @@ t.test(
   'the evaluator of persistent streams stops after one idle minute, and none starts after shutdown',
   async t => {
     const clock = new ManualClock()
-    const selector = new StreamSelector({ ...LIMITS, evaluatorsMax: 1, stepTimeoutMs: 60_000 }, clock)
+    const selector = new PooledEventSelector({ ...LIMITS, evaluatorsMax: 1, stepTimeoutMs: 60_000 }, clock)
     t.teardown(() => selector.stop())
     const validate = () => selector.select({ filter: '', paths: [] }, { firstToken: 0, events: [] })
     const evaluators = () =>

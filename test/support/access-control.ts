@@ -4,7 +4,7 @@ import {
   type AccessState,
   EMPTY_ACCESS_STATE,
   hashToken,
-  Passwords,
+  PasswordHasher,
   parseGrants
 } from '../../src/access/index.js'
 import { silentLogger, systemClock } from '../../src/kernel/index.js'
@@ -28,7 +28,7 @@ export function accessControl(
   const gate = new AccessControl({
     isClosed: true,
     state: () => state,
-    passwords: new Passwords(),
+    passwords: new PasswordHasher(),
     loginTtlMs: 30_000,
     clock: systemClock,
     audit: silentLogger,

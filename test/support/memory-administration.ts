@@ -10,7 +10,7 @@ import type {
   JoinOptions,
   NodeAndRole,
   NodeInfo,
-  PendingChange,
+  PendingChangeStatus,
   RemovalOptions,
   ReplicaStatus
 } from '../../src/cluster/index.js'
@@ -30,14 +30,14 @@ interface Context {
 const NAME = /^[a-zA-Z][a-zA-Z_\-0-9]*$/
 const ROLES = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY']
 const UP_TO_DATE = { isAnswering: true, behindEntries: 0, behindBytes: 0, behindMs: 0 }
-const SETTLED: PendingChange = { changePending: false, pendingSince: 0 }
+const SETTLED: PendingChangeStatus = { changePending: false, pendingSince: 0 }
 
 /** The state that the nodes of a cluster share. */
 class Cluster {
   readonly nodes = new Map<string, NodeInfo>()
   readonly groups = new Map<string, Group>()
   readonly contexts = new Map<string, Context>()
-  readonly pending = new Map<string, PendingChange>()
+  readonly pending = new Map<string, PendingChangeStatus>()
   readonly listeners = new Set<() => void>()
 
   changed(): void {
@@ -289,7 +289,10 @@ export class MemoryAdministration implements Administration {
   }
 
   /** Sets the leader or the pending change of a group. */
-  disturb(group: string, { leader, pending }: { leader?: string | null; pending?: PendingChange }): void {
+  disturb(
+    group: string,
+    { leader, pending }: { leader?: string | null; pending?: PendingChangeStatus }
+  ): void {
     if (leader !== undefined) this.#group(group).leader = leader
     if (pending !== undefined) this.#inCluster().pending.set(group, pending)
     this.#changed()

@@ -2,7 +2,7 @@ import { Cluster, ClusterAdministration, MarkerFiles, type NodeDescription } fro
 import type { Consensus } from '../../src/consensus/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { type Clock, silentLogger } from '../../src/kernel/index.js'
-import type { NodeCalls, PeerLink } from '../../src/peers/index.js'
+import type { NodeCalls, PeerConnectivity } from '../../src/peers/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { ServerError } from '../../src/wire/index.js'
 
@@ -18,7 +18,7 @@ export interface SingleNodeClusterOptions {
 }
 
 /** A peer link with no peers. */
-export const noLink: PeerLink = {
+export const noLink: PeerConnectivity = {
   problem: undefined,
   setMembers: () => {},
   setCluster: () => {},

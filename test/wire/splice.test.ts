@@ -9,9 +9,9 @@ import {
   encodeMessage,
   eventWithToken,
   MalformedMessageError,
-  markSnapshot,
   scanEnvelope,
   withProcessingInstructions,
+  withSnapshotFlag,
   withTimestamp,
   wrapMessage
 } from '../../src/wire/index.js'
@@ -69,10 +69,10 @@ t.test('marking an event as a snapshot is idempotent and changes nothing else', 
   fc.assert(
     fc.property(events, unknownFields, (event, unknown) => {
       const bytes = Buffer.concat([encodeMessage(Event, event), unknown, Buffer.of(0x40, 0)])
-      const marked = markSnapshot(bytes)
+      const marked = withSnapshotFlag(bytes)
       assert.deepStrictEqual(decodeMessage(Event, marked), { ...decodeMessage(Event, bytes), snapshot: true })
       assert.ok(marked.includes(unknown), 'unknown fields are preserved')
-      assert.deepStrictEqual(markSnapshot(marked), marked)
+      assert.deepStrictEqual(withSnapshotFlag(marked), marked)
     }),
     runs
   )
@@ -128,7 +128,7 @@ t.test("sets each of the server's processing instructions once, and leaves the o
 
 t.test('every splicing function rejects corrupt bytes', async t => {
   const cutOff = Buffer.of(0x12, 9, 65)
-  t.throws(() => markSnapshot(cutOff), MalformedMessageError)
+  t.throws(() => withSnapshotFlag(cutOff), MalformedMessageError)
   t.throws(() => withTimestamp(cutOff, 1), MalformedMessageError)
   t.throws(() => withProcessingInstructions(cutOff, { timeoutMs: 1 }), MalformedMessageError)
   t.throws(() => withProcessingInstructions(Buffer.of(58, 2, 18, 9), { timeoutMs: 1 }), MalformedMessageError)

@@ -28,8 +28,8 @@ import { type BackupGap, describeGaps } from '../gaps.js'
 import {
   type BackupFile,
   CONTEXTS_DIRECTORY,
+  contextFiles,
   FORMAT_VERSION,
-  filesOf,
   INCOMPLETE_FILE,
   type Manifest,
   type SavedContext,
@@ -38,14 +38,14 @@ import {
 } from '../manifest.js'
 import { verifyBackupFile } from '../verify.js'
 import { listEarlierBackups, markIncomplete, readIncompleteOwner } from './earlier-backups.js'
-import type { NodeState } from './node-state.js'
+import type { PinnedNodeState } from './node-state.js'
 
 export interface BackupWriterOptions {
   readonly fs: FileSystem
   readonly clock: Clock
   /** The backup directory, as an absolute path without symbolic links. */
   readonly directory: string
-  readonly state: NodeState
+  readonly state: PinnedNodeState
   readonly node: string
   readonly takenAtMs: number
   /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
@@ -167,7 +167,7 @@ export class BackupWriter {
     const saved = { name, group, position, checkpoint, readers, segments, keys }
     await this.#keepOnly(
       this.#contextDirectory(group),
-      filesOf(saved).map(({ path }) => path)
+      contextFiles(saved).map(({ path }) => path)
     )
     return saved
   }

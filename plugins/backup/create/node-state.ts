@@ -5,7 +5,7 @@ import { ServerError } from '../../../src/wire/index.js'
 import type { BackupGap } from '../gaps.js'
 
 /** Cluster metadata and contexts of a node at one checkpoint. */
-export interface NodeState {
+export interface PinnedNodeState {
   readonly owner: string
   readonly admin: GroupCheckpoint
   /** Keeps the checkpoint readable. The caller must close it. */
@@ -39,7 +39,7 @@ const CHECKPOINTS_MAX = 2
  * covers a read index that was obtained during this call (Raft dissertation §6.4). Any other group is recorded as a gap, but is still saved
  * if possible, because a backup matters most when the cluster is degraded.
  */
-export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<NodeState> {
+export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<PinnedNodeState> {
   const { eventStore, clock } = options
   const readIndexes: ReadIndexes = new Map()
   for (let attempt = 1; ; attempt++) {
@@ -78,7 +78,10 @@ async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexe
 }
 
 /** Pins the newest checkpoint. `mayImprove` is true if a retry may help: a context was still opening, or the checkpoint was too old. */
-function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeState; mayImprove: boolean } {
+function pinNewest(
+  eventStore: EventStore,
+  indexes: ReadIndexes
+): { state: PinnedNodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
   const saved = admin && new BackedUpMetadata(admin)
   if (admin === undefined || saved?.state.cluster === undefined)

@@ -11,16 +11,16 @@ import type { SavedContext } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
 
 /** A context in a backup. */
-export interface SavedReplica {
+export interface ContextInBackup {
   readonly directory: string
   readonly context: SavedContext
 }
 
 /** Checks that require reading files. The planner runs them only when a decision depends on the result. */
-export interface ReplicaChecks {
-  isIntact(replica: SavedReplica): Promise<boolean>
+export interface PruneChecks {
+  isIntact(replica: ContextInBackup): Promise<boolean>
   /** Returns false if the replicas have different events for the same token, as after quorum-loss recovery or a disk rollback. */
-  haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean>
+  haveSameHistory(a: ContextInBackup, b: ContextInBackup): Promise<boolean>
 }
 
 export interface PrunePolicy {
@@ -44,7 +44,7 @@ export interface PrunePlan {
 export async function planPruning(
   backups: readonly Backup[],
   policy: PrunePolicy,
-  checks: ReplicaChecks
+  checks: PruneChecks
 ): Promise<PrunePlan> {
   const remove: Backup[] = []
   const retained: RetainedBackup[] = []
@@ -71,10 +71,10 @@ export async function planPruning(
 
 /** Describes the data that only `replica` holds. Returns undefined if other backups have all its events and an equal or newer state. */
 async function uniqueContent(
-  replica: SavedReplica,
-  witnesses: readonly SavedReplica[],
+  replica: ContextInBackup,
+  witnesses: readonly ContextInBackup[],
   expiredBefore: number,
-  checks: ReplicaChecks
+  checks: PruneChecks
 ): Promise<string | undefined> {
   const { name, position } = replica.context
   if (witnesses.length === 0)
@@ -98,7 +98,7 @@ async function uniqueContent(
   return hasState ? undefined : `it has the newest state of ${name}${caveat}`
 }
 
-async function hasCurrent(backups: readonly Backup[], checks: ReplicaChecks): Promise<boolean> {
+async function hasCurrent(backups: readonly Backup[], checks: PruneChecks): Promise<boolean> {
   for (const backup of backups.filter(isCurrent)) {
     let isIntact = true
     for (const replica of replicasOf(backup)) isIntact &&= await checks.isIntact(replica)
@@ -111,11 +111,11 @@ function isCurrent({ manifest }: Backup): boolean {
   return readBackupGaps(manifest).length === 0
 }
 
-function replicasOf({ directory, manifest }: Backup): SavedReplica[] {
+function replicasOf({ directory, manifest }: Backup): ContextInBackup[] {
   return manifest.contexts.map(context => ({ directory, context }))
 }
 
-function replicaOf({ directory, manifest }: Backup, group: number): SavedReplica | undefined {
+function replicaOf({ directory, manifest }: Backup, group: number): ContextInBackup | undefined {
   const context = manifest.contexts.find(other => other.group === group)
   return context && { directory, context }
 }
@@ -125,7 +125,7 @@ export async function tokenRangesLostByPruning(
   group: number,
   removed: readonly Backup[],
   remaining: readonly Backup[],
-  checks: Pick<ReplicaChecks, 'isIntact'>
+  checks: Pick<PruneChecks, 'isIntact'>
 ): Promise<TokenRange[]> {
   const replicasIn = (backups: readonly Backup[]) => backups.flatMap(backup => replicaOf(backup, group) ?? [])
   let lost = mergeRanges(replicasIn(removed).map(tokensOf)).filter(([from, to]) => from < to)
@@ -136,7 +136,7 @@ export async function tokenRangesLostByPruning(
   return lost
 }
 
-function tokensOf({ context: { checkpoint } }: SavedReplica): TokenRange {
+function tokensOf({ context: { checkpoint } }: ContextInBackup): TokenRange {
   return [firstTokenOfCheckpoint(checkpoint), checkpoint.segments.nextToken]
 }
 

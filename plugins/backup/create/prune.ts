@@ -9,10 +9,10 @@ import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../mani
 import { verifyContextFiles } from '../verify.js'
 import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
 import {
+  type ContextInBackup,
+  type PruneChecks,
   type PrunePolicy,
   planPruning,
-  type ReplicaChecks,
-  type SavedReplica,
   tokenRangesLostByPruning
 } from './prune-plan.js'
 
@@ -81,7 +81,7 @@ function describeRetained({ folder: directory, reasons }: RetainedBackup): strin
 async function describeExpired(
   removed: readonly Backup[],
   remaining: readonly Backup[],
-  checks: ReplicaChecks
+  checks: PruneChecks
 ): Promise<string[]> {
   const warnings: string[] = []
   for (const { name, group } of remaining[0]!.manifest.contexts) {
@@ -94,7 +94,7 @@ async function describeExpired(
   return warnings
 }
 
-class FileReplicaChecks implements ReplicaChecks {
+class FileReplicaChecks implements PruneChecks {
   readonly #isIntact: Map<SavedContext, boolean>
 
   /** The new backup, `created`, is assumed to be intact, because its files have just been verified. */
@@ -106,7 +106,7 @@ class FileReplicaChecks implements ReplicaChecks {
     this.#isIntact = new Map(created.manifest.contexts.map(context => [context, true]))
   }
 
-  async isIntact({ directory, context }: SavedReplica): Promise<boolean> {
+  async isIntact({ directory, context }: ContextInBackup): Promise<boolean> {
     if (!this.#isIntact.has(context)) {
       const problems = await verifyContextFiles(this.fs, directory, context, this.pause)
       this.#isIntact.set(context, problems.length === 0)
@@ -118,7 +118,7 @@ class FileReplicaChecks implements ReplicaChecks {
    * Compares each pair of segments that start at the same token. If a transformation has rewritten one segment of a pair, only the
    * transaction metadata can be compared.
    */
-  async haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean> {
+  async haveSameHistory(a: ContextInBackup, b: ContextInBackup): Promise<boolean> {
     const counterparts = new Map(b.context.segments.map(file => [file.summary.segment, file]))
     for (const file of a.context.segments) {
       const other = counterparts.get(file.summary.segment)

@@ -4,7 +4,7 @@ import { type Administration, DEFAULT_INTERNAL_PORT } from '../../../src/cluster
 import { formatAddress, stripIpv6Brackets } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { ACCEPTED, acceptedResponse, NodeParameter, SUCCEEDED, succeededResponse } from './changes.js'
-import { clusterTemplate } from './cluster-template.js'
+import { renderClusterTemplate } from './cluster-template.js'
 
 const COMMON = { group: 'Cluster', adminContext: true }
 const INIT = {
@@ -109,7 +109,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       handle: async () => ({
         type: 'application/yaml; charset=utf-8',
         headers: { 'Content-Disposition': 'attachment; filename="cluster-template.yml"' },
-        body: await clusterTemplate(administration, access?.state)
+        body: await renderClusterTemplate(administration, access?.state)
       })
     }),
     defineRoute({

@@ -4,7 +4,7 @@ import { formatAddress } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
 
 /** Renders the cluster as `cluster-template.yml`, without tokens or passwords. The result does not depend on leaders or join order. */
-export async function clusterTemplate(
+export async function renderClusterTemplate(
   administration: Administration,
   { applications, users } = EMPTY_ACCESS_STATE
 ): Promise<string> {

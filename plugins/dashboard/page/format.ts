@@ -1,11 +1,11 @@
 /** Placeholder for an unknown value. */
-export const MISSING = '–'
+export const NO_VALUE = '–'
 
 const wholeFormat = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
 const smallFormat = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 })
 
 export function formatNumber(value: number | undefined): string {
-  return value === undefined ? MISSING : (value < 10 ? smallFormat : wholeFormat).format(value)
+  return value === undefined ? NO_VALUE : (value < 10 ? smallFormat : wholeFormat).format(value)
 }
 
 /** Formats a number with a noun, such as "1 node" or "3 nodes". */
@@ -14,13 +14,13 @@ export function formatCount(value: number, noun: string, plural = `${noun}s`): s
 }
 
 export function formatBytes(value: number | undefined): string {
-  if (value === undefined) return MISSING
+  if (value === undefined) return NO_VALUE
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, value)) / 10))
   return `${formatNumber(value / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`
 }
 
 export function formatDuration(ms: number | undefined): string {
-  if (ms === undefined) return MISSING
+  if (ms === undefined) return NO_VALUE
   if (ms > 0 && ms < 1000) return `${formatNumber(ms)} ms`
   if (ms < 120_000) return `${formatNumber(Math.max(0, ms) / 1000)} s`
   const minutes = Math.floor(ms / 60_000)
@@ -48,7 +48,7 @@ export function formatPairs(values: Readonly<Record<string, string>>, separator 
 export function formatNames(all: readonly string[]): string {
   const distinct = [...new Set(all)]
   const more = distinct.length > 5 ? ` and ${distinct.length - 5} more` : ''
-  return distinct.slice(0, 5).join(', ') + more || MISSING
+  return distinct.slice(0, 5).join(', ') + more || NO_VALUE
 }
 
 export function shorten(text: string, lengthMax: number): string {

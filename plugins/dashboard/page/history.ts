@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals'
-import type { Connection, State } from '../state.js'
+import type { ConnectionStats, State } from '../state.js'
 
 const DISCONNECTED_MS_MAX = 15 * 60_000
 const DISCONNECTED_MAX = 100
@@ -8,14 +8,14 @@ const HISTORY_MS = 120_000
 export interface Application {
   readonly name: string
   /** Empty if the application has disconnected. */
-  readonly connections: Connection[]
+  readonly connections: ConnectionStats[]
   readonly seenMs: number
   /** The nodes that the application was last connected to and that no longer report stats. It may still be connected to them. */
   readonly silentNodes?: readonly string[]
 }
 
 /** Cluster-wide rates per second at one point in time. */
-export interface Sample {
+export interface RateSample {
   readonly atMs: number
   readonly events: number
   readonly messages: number
@@ -24,7 +24,7 @@ export interface Sample {
 
 /** The connected applications, sorted by name. Also includes any that disconnected recently while this dashboard was open. */
 export const applications = signal<readonly Application[]>([])
-export const samples = signal<readonly Sample[]>([])
+export const samples = signal<readonly RateSample[]>([])
 
 /** Adds a state to the dashboard's history. The browser keeps the history, so that the server does no work while no dashboard is open. */
 export function recordHistory(state: State): void {

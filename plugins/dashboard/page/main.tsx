@@ -2,7 +2,7 @@ import { computed } from '@preact/signals'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { State } from '../state.js'
-import { Notice } from './components/action.js'
+import { NoticeToast } from './components/action.js'
 import { Dialog } from './components/dialog.js'
 import { ErrorBoundary } from './components/error-boundary.js'
 import { NotFound } from './components/layout.js'
@@ -88,7 +88,7 @@ function App() {
         )}
       </main>
       <Dialog />
-      <Notice />
+      <NoticeToast />
     </>
   )
 }

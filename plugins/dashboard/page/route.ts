@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals'
 
-export type Parameters = Readonly<Record<string, string | number | undefined>>
+export type RouteParams = Readonly<Record<string, string | number | undefined>>
 
 /** Maps the view names of Axon Server's dashboard to ours, so that existing bookmarks keep working. */
 const ALIASES = new Map([
@@ -17,23 +17,23 @@ addEventListener('hashchange', () => {
   route.value = read()
 })
 
-export function link(view: string, parameters: Parameters = {}): string {
+export function link(view: string, parameters: RouteParams = {}): string {
   const query = encodeQueryString(parameters)
   return query === '' ? `#${view}` : `#${view}?${query}`
 }
 
 /** Encodes parameters as a query string, omitting undefined values. */
-export function encodeQueryString(parameters: Parameters): string {
+export function encodeQueryString(parameters: RouteParams): string {
   const defined = Object.entries(parameters).filter(([, value]) => value !== undefined)
   return new URLSearchParams(defined.map(([name, value]) => [name, String(value)])).toString()
 }
 
-export function navigate(view: string, parameters: Parameters = {}): void {
+export function navigate(view: string, parameters: RouteParams = {}): void {
   location.hash = link(view, parameters)
 }
 
 /** Updates parameters of the current view without adding an entry to the browser history. */
-export function updateParameters(changes: Parameters): void {
+export function updateParameters(changes: RouteParams): void {
   const { view, parameters } = route.value
   history.replaceState(null, '', link(view, { ...parameters, ...changes }))
   route.value = read()

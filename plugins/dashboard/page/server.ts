@@ -13,13 +13,13 @@ export async function fetchJson<T>(path: string, signal: AbortSignal): Promise<T
 }
 
 /** Sends a request that changes something. Resolves with the server's message, or rejects with its error message. */
-export async function sendChange<Body>(method: string, path: string, json?: Body): Promise<string> {
+export async function sendMutation<Body>(method: string, path: string, json?: Body): Promise<string> {
   const body = json === undefined ? null : JSON.stringify(json)
   const response = await send(path, { method, body, signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })
   return messageOf(await response.text())
 }
 
-/** Reads server-sent events. `EventSource` is unsuitable: it hides why a request was rejected, and would restart a finished search. */
+/** Reads server-sent events. `SegmentReadDeps` is unsuitable: it hides why a request was rejected, and would restart a finished search. */
 export async function* readServerEvents(
   path: string,
   signal: AbortSignal

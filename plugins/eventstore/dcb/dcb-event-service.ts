@@ -4,7 +4,7 @@ import {
   dcbFeature,
   type EventStore,
   encodeRetryMarker,
-  estimateSelectionMemoryBytes,
+  estimateQueryMemoryBytes,
   isConflict,
   keyedSnapshotFeature,
   type MatchedEvent
@@ -13,7 +13,7 @@ import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeInt64Fields, eventWithToken, wrapMessage } from '../../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
-import { leaderMethod, replicaMethod, streamedMethod } from '../methods.js'
+import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
 import { readSnapshotRequest } from './dcb-snapshot-service.js'
@@ -31,9 +31,9 @@ const EMPTY = Buffer.alloc(0)
 export function dcbEventMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
-  const reading = { ...options, heldBytes: estimateSelectionMemoryBytes }
+  const reading = { ...options, heldBytes: estimateQueryMemoryBytes }
   const sourceMethod = (path: string, respond: typeof source) =>
-    streamedMethod(path, 'LIST_EVENTS', reading, (request, call) =>
+    flowControlledMethod(path, 'LIST_EVENTS', reading, (request, call) =>
       store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
     )
   const changeMethod = (name: string, change: 'add' | 'remove') =>

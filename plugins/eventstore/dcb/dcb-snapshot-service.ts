@@ -7,7 +7,7 @@ import {
 } from '../../../src/eventstore/index.js'
 import type { GrpcMethod, ServerCall } from '../../../src/wire/grpc/index.js'
 import { FieldReader, GrpcStatus, ServerError } from '../../../src/wire/index.js'
-import { leaderMethod, replicaMethod, streamedMethod } from '../methods.js'
+import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
@@ -33,7 +33,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       await store(call).feature(keyedSnapshotFeature).delete(key, to)
       return EMPTY
     }),
-    streamedMethod(`${SERVICE}/List`, 'LIST_SNAPSHOTS', reading, (request, call) =>
+    flowControlledMethod(`${SERVICE}/List`, 'LIST_SNAPSHOTS', reading, (request, call) =>
       store(call).stats.snapshotReads.measureStream(list(store(call), request))
     ),
     replicaMethod(`${SERVICE}/GetLast`, 'LIST_SNAPSHOTS', (request, call) => last(store(call), request))

@@ -5,14 +5,14 @@ import {
   type ContextStore,
   checkTransactionSize,
   dcbFeature,
-  estimateSelectionMemoryBytes,
+  estimateQueryMemoryBytes,
   withDcbEvent,
   withoutTags
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
 import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
-import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
+import { EVENT_MEMORY_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
 /** An append may have two messages without events: one for the condition and one for the retry marker. */
 const EXTRA_MESSAGES_MAX = 2
@@ -49,7 +49,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
       const event =
         intercept === undefined ? received : withDcbEvent(received, intercept(withoutTags(received), call))
       checkDeliverableSize(event, messageBytesMax)
-      this.#eventBytes += Math.max(event.length, EVENT_BYTES_MIN)
+      this.#eventBytes += Math.max(event.length, EVENT_MEMORY_BYTES_MIN)
       return event
     })
   }
@@ -57,11 +57,11 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   /** Includes both the copied events and the original messages. The messages are retained for a possible retry on a new leader. */
   get heldBytes(): number {
     const { condition } = this.#request
-    const messageBytes = Math.max(this.#messageBytes, this.#messages * EVENT_BYTES_MIN)
+    const messageBytes = Math.max(this.#messageBytes, this.#messages * EVENT_MEMORY_BYTES_MIN)
     return (
       messageBytes +
       this.#eventBytes +
-      (condition === undefined ? 0 : estimateSelectionMemoryBytes(condition.bytes))
+      (condition === undefined ? 0 : estimateQueryMemoryBytes(condition.bytes))
     )
   }
 

@@ -5,7 +5,7 @@ import {
   StreamStatistics
 } from '../../../src/eventstore/index.js'
 import type { Services, Settings } from '../../../src/kernel/index.js'
-import { GrpcService, LocalCallRoutes } from '../../../src/wire/grpc/index.js'
+import { GrpcService, RestRouteFactory } from '../../../src/wire/grpc/index.js'
 import type { FeatureSetup } from '../service-options.js'
 import { streamRoutes } from './stream-routes.js'
 import { streamService } from './stream-service.js'
@@ -18,7 +18,7 @@ const PROGRESS_DELAY_MS = 10
 /** Registers the gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
 export function registerStreams({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
   services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), serviceOptions(bound)))
-  services.add(LocalCallRoutes, () => streamRoutes)
+  services.add(RestRouteFactory, () => streamRoutes)
   addContextMetrics(streamMetrics)
   services.bind(StreamStatistics, bound => () => streamStatistics(bound.get(EventStoreToken).stores()))
 }

@@ -2,7 +2,7 @@ import { type Consumer, type ContextStore, streamFeature } from '../../../src/ev
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, ServerError } from '../../../src/wire/index.js'
-import { EventWriter } from '../event-writer.js'
+import { EventStreamWriter } from '../event-stream-writer.js'
 import type { ReadLimits } from '../read-limits.js'
 
 /**
@@ -10,7 +10,7 @@ import type { ReadLimits } from '../read-limits.js'
  * client.
  */
 export class OpenStreamCall implements StreamListener {
-  readonly #writer: EventWriter
+  readonly #writer: EventStreamWriter
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
   #isClosed = false
@@ -20,7 +20,7 @@ export class OpenStreamCall implements StreamListener {
     private readonly store: ContextStore,
     limits: ReadLimits
   ) {
-    this.#writer = new EventWriter(call, limits.streamedEvents, () => this.#consumer?.resume())
+    this.#writer = new EventStreamWriter(call, limits.streamedEvents, () => this.#consumer?.resume())
   }
 
   onMessage(message: Buffer): void {

@@ -16,10 +16,10 @@ import {
   UpdateStreamRequest
 } from '../../../src/wire/generated/persistent-streams.js'
 import {
-  type FinalResponses,
+  type FinalResponseTracker,
   type GrpcMethod,
   type GrpcService,
-  listMethod,
+  listStreamMethod,
   type ServerCall
 } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
@@ -65,10 +65,14 @@ export function streamService(
         streams.reset(streamId, options?.type)
       ),
       change('DeleteStream', DeleteStreamRequest, (streams, { streamId }) => streams.delete(streamId)),
-      listMethod(`${SERVICE}/ListStreams`, async (_, call) => encodeStatuses(await streamsOf(call).list()), {
-        place: 'leader',
-        operation: 'LIST_PERSISTENT_STREAMS'
-      })
+      listStreamMethod(
+        `${SERVICE}/ListStreams`,
+        async (_, call) => encodeStatuses(await streamsOf(call).list()),
+        {
+          place: 'leader',
+          operation: 'LIST_PERSISTENT_STREAMS'
+        }
+      )
     ],
     async leave(timeoutMs) {
       const all = eventStore.stores().map(store => store.feature(streamFeature).deliveries)
@@ -111,7 +115,7 @@ const CONTROL_BYTES_MAX = 8
  * Tracks a client's open segments, so that the client can be sent a `closed` signal for each if the leader is lost. Failing the call is not
  * enough: Axon Framework would keep processing its buffered events concurrently with the segment's next owner.
  */
-export class OpenSegmentTracker implements FinalResponses {
+export class OpenSegmentTracker implements FinalResponseTracker {
   readonly #segments = new Set<number>()
 
   note(response: Buffer): void {

@@ -7,7 +7,7 @@ import {
   TransformationState,
   TransformRequest
 } from '../../../src/wire/generated/event.js'
-import { type GrpcService, listMethod, type ServerCall } from '../../../src/wire/grpc/index.js'
+import { type GrpcService, listStreamMethod, type ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   encodeMessage,
@@ -52,7 +52,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         )
     },
     methods: [
-      listMethod(
+      listStreamMethod(
         `${SERVICE}/Transformations`,
         async (_, call) =>
           (await calls(call).list()).map(each =>

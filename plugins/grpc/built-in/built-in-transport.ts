@@ -10,7 +10,7 @@ import {
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
 import { FlushScheduler } from './flush-scheduler.js'
-import { SocketConnection, type SocketOptions } from './socket-connection.js'
+import { SocketConnection, type SocketConnectionOptions } from './socket-connection.js'
 import { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 /** Interval at which deadlines and keepalive are checked. */
@@ -21,7 +21,7 @@ export class BuiltInTransport implements Transport {
   readonly #connections = new Set<SocketConnection>()
   readonly #counters = new Http2Counters()
   readonly #memory = new MemoryBudget()
-  readonly #options: SocketOptions
+  readonly #options: SocketConnectionOptions
   #ticks: Timer | undefined
 
   constructor(private readonly options: TransportOptions) {

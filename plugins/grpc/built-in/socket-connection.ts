@@ -5,7 +5,7 @@ import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wi
 import type { FlushScheduler } from './flush-scheduler.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
-export interface SocketOptions extends GrpcOptions {
+export interface SocketConnectionOptions extends GrpcOptions {
   readonly log: Logger
   readonly flushScheduler: FlushScheduler
   readonly throttle: UnauthenticatedThrottle
@@ -30,7 +30,7 @@ export class SocketConnection implements ByteSink {
 
   constructor(
     private readonly socket: Duplex,
-    private readonly options: SocketOptions
+    private readonly options: SocketConnectionOptions
   ) {
     const { remoteAddress, remotePort } = socket as Partial<Socket>
     this.#grpc = new GrpcConnection(this, `${remoteAddress}:${remotePort}`, options)

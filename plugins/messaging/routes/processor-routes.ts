@@ -1,9 +1,9 @@
 import {
+  ApplicationProcessorJson,
   CHANGE_ERRORS,
   ChangeResult,
   ClientId,
   ComponentName,
-  ComponentProcessorJson,
   ContextName,
   ProcessorJson,
   Type
@@ -162,7 +162,7 @@ export function processorRoutes({ processors, processorBalancer, served }: Messa
       ...COMPONENT_LIST_INPUT,
       path: '/v1/components/:component/processors',
       summary: 'List the event processors of an application',
-      responses: clusterWideResponse(LIST_NOTE, Type.Array(ComponentProcessorJson)),
+      responses: clusterWideResponse(LIST_NOTE, Type.Array(ApplicationProcessorJson)),
       handle: ({ params: { component }, query, rights }) =>
         list({ rights, component, contexts: query.context }, statuses => statuses.map(processorJson))
     }),

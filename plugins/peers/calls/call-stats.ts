@@ -5,7 +5,7 @@ type Gauge = 'openCalls' | 'waitingBytes' | 'heldBytes'
 export type CallStats = Readonly<CallCounters & Record<Gauge, number>>
 
 /** Adds up the statistics of the connections that share `counters`. */
-export function callStats(
+export function sumCallStats(
   counters: CallCounters,
   channels: readonly Pick<OutboundCalls, Gauge>[]
 ): CallStats {

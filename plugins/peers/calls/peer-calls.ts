@@ -12,7 +12,7 @@ import {
 import { ServerError } from '../../../src/wire/index.js'
 import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
 import { CallLane, type CallLaneOptions } from './call-lane.js'
-import { type CallStats, callStats } from './call-stats.js'
+import { type CallStats, sumCallStats } from './call-stats.js'
 
 export interface PeerCallsOptions extends OutboundOptions {
   readonly messageBytesMax: number
@@ -160,7 +160,7 @@ export class PeerCalls implements NodeCalls {
 }
 
 function statsOf({ messages, data, counters }: PeerLanes): CallStats {
-  return callStats(
+  return sumCallStats(
     counters,
     [messages, data].flatMap(({ calls }) => calls ?? [])
   )

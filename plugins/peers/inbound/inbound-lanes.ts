@@ -7,7 +7,7 @@ import {
   Lane,
   type ServedMethods
 } from '../../../src/peers/index.js'
-import { type CallStats, callStats } from '../calls/call-stats.js'
+import { type CallStats, sumCallStats } from '../calls/call-stats.js'
 import { TransferStream } from '../raft/transfer-stream.js'
 import type { FrameSocket } from '../sockets/frame-socket.js'
 import type { LocalIdentity } from '../sockets/identity.js'
@@ -32,7 +32,7 @@ export class InboundLanes {
   constructor(private readonly options: InboundLanesOptions) {}
 
   get callStats(): CallStats {
-    return callStats(this.#counters, [...this.#calls])
+    return sumCallStats(this.#counters, [...this.#calls])
   }
 
   serve(hello: Hello, frames: FrameSocket, stats: InboundStats): LaneHandler {

@@ -1,6 +1,6 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
 import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
-import { Peer } from './peer.js'
+import { RaftPeer } from './raft-peer.js'
 import { TransferOpener } from './transfer-opener.js'
 
 export interface PeerTransportOptions extends OutboundOptions {
@@ -12,7 +12,7 @@ export type PeerStats = ReturnType<typeof statsOf>
 
 /** The Raft transport. It keeps two connections to each peer, and opens an additional connection for each state transfer. */
 export class PeerTransport implements Transport {
-  readonly #peers = new Map<string, Peer>()
+  readonly #peers = new Map<string, RaftPeer>()
   readonly #openers = new Map<string, TransferOpener>()
   #receiver: TransportReceiver | undefined
   #isClosed = false
@@ -80,11 +80,11 @@ export class PeerTransport implements Transport {
     for (const node of [...this.#peers.keys(), ...this.#openers.keys()]) this.forget(node)
   }
 
-  #peerOf(node: string): Peer {
+  #peerOf(node: string): RaftPeer {
     let peer = this.#peers.get(node)
     if (peer === undefined) {
       const onChange = () => this.options.onChange(node)
-      peer = new Peer({ ...this.#outbound(node), onChange, receiver: () => this.#receiver })
+      peer = new RaftPeer({ ...this.#outbound(node), onChange, receiver: () => this.#receiver })
       this.#peers.set(node, peer)
     }
     return peer
@@ -95,7 +95,7 @@ export class PeerTransport implements Transport {
   }
 }
 
-function statsOf(node: string, { control, bulk, dropped, isConnected }: Peer) {
+function statsOf(node: string, { control, bulk, dropped, isConnected }: RaftPeer) {
   const sum = (field: 'frames' | 'messages' | 'bytes') => control.stats[field] + bulk.stats[field]
   const ends = (field: 'connects' | 'losses') =>
     control.connection.stats[field] + bulk.connection.stats[field]

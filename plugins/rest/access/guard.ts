@@ -10,7 +10,7 @@ import {
   NO_RIGHTS,
   ServerError
 } from '../../../src/wire/index.js'
-import { type IncomingRequest, isBrowser, queryValue, requestContext } from '../incoming-request.js'
+import { type IncomingRequest, isBrowser, queryValue, requestedContextName } from '../incoming-request.js'
 import { redirect, relativeUrlPrefix } from '../page-route.js'
 import { rejectCrossOriginMutation } from './cross-origin.js'
 import type { Sessions } from './sessions.js'
@@ -19,7 +19,7 @@ import type { Sessions } from './sessions.js'
  * Authenticates and authorizes a request before its body is read, and sets its `rights`. Resolves with undefined if the request may
  * proceed, or with a login challenge if the caller is not authenticated. Rejects with AXONIQ-1001 if the caller lacks the permission.
  */
-export type Guard = (request: IncomingRequest) => Promise<HttpResponse | undefined>
+export type AuthGuard = (request: IncomingRequest) => Promise<HttpResponse | undefined>
 
 export interface GuardOptions {
   readonly gate: AccessGate
@@ -32,7 +32,7 @@ const ADMIN_CONTEXT = '_admin'
 const TOKEN_HEADERS = ['axoniq-access-token', 'access-token']
 
 /** Creates the `Guard` of a port with access control. */
-export function createGuard(options: GuardOptions): Guard {
+export function createAuthGuard(options: GuardOptions): AuthGuard {
   return async request => {
     if (isOpen(request)) {
       request.rights = await optionalRights(request, options)
@@ -63,7 +63,7 @@ export function contextsToCheck(request: IncomingRequest): readonly (string | un
   const { route, rights, method } = request
   if (route === undefined || rights === ALL_RIGHTS || isOpen(request)) return []
   if (route.anyContext || route.operation === 'AUTHENTICATED') return [undefined]
-  if (!route.adminContext) return [requestContext(request)]
+  if (!route.adminContext) return [requestedContextName(request)]
   return namedContexts(request) ?? [method === 'GET' ? undefined : ADMIN_CONTEXT]
 }
 
@@ -163,7 +163,7 @@ function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): 
   }
 }
 
-/** Reads the access token from a header or a query parameter. A browser's `EventSource` needs the latter: it cannot send headers. */
+/** Reads the access token from a header or a query parameter. A browser's `SegmentReadDeps` needs the latter: it cannot send headers. */
 function accessToken(request: IncomingRequest): string | undefined {
   for (const name of TOKEN_HEADERS) {
     const value = request.headers[name]

@@ -8,7 +8,7 @@ import {
   html,
   ServerError
 } from '../../../src/wire/index.js'
-import { HTML_PAGE, pageResponse, redirect } from '../page-route.js'
+import { HTML_RESPONSE_DOC, pageResponse, redirect } from '../page-route.js'
 import { CROSS_ORIGIN_MESSAGE, isCrossOriginMutation } from './cross-origin.js'
 import type { Sessions } from './sessions.js'
 
@@ -37,7 +37,7 @@ export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessio
       method: 'GET',
       path: '/login',
       summary: 'Show the login page',
-      responses: { 200: HTML_PAGE },
+      responses: { 200: HTML_RESPONSE_DOC },
       handle({ url }) {
         const [reason = ''] = new URLSearchParams(url.split('?')[1]).keys()
         return pageResponse(pages.policy, pages.login(MESSAGES.get(reason) ?? ''))

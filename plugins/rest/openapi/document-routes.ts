@@ -10,7 +10,7 @@ const DOCUMENTS = [
 const SWAGGER_CONFIG = { url: '../v3/api-docs', validatorUrl: '' }
 
 /** Returns the routes that serve the OpenAPI documents. Each document is built from `allRoutes` when it is first requested. */
-export function documentRoutes(
+export function openApiRoutes(
   { product, version }: { readonly product: string; readonly version: string },
   allRoutes: () => readonly HttpRoute[]
 ): HttpRoute[] {

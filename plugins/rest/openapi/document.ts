@@ -9,10 +9,10 @@ import {
   type ParameterDescription,
   type RouteDescription
 } from '../../../src/wire/index.js'
-import { ProblemJson } from '../error-responses.js'
+import { SpringErrorJson } from '../error-responses.js'
 import { allowNulls, buildExample } from './schemas.js'
 
-export interface DocumentOptions {
+export interface OpenApiOptions {
   readonly product: string
   readonly version: string
   /** The URL of the server's root. It is relative to the document, so that it stays correct behind any proxy. */
@@ -30,7 +30,7 @@ Error codes are also sent in the \`AxonIQ-ErrorCode\` header. Credentials and ro
 /** Builds the OpenAPI 3.1 document for these routes. */
 export function openApiDocument(
   routes: readonly HttpRoute[],
-  { product, version, root }: DocumentOptions
+  { product, version, root }: OpenApiOptions
 ): object {
   const paths: Record<string, Record<string, object>> = {}
   for (const route of routes) {
@@ -118,8 +118,13 @@ function responsesObject({ operation, method }: HttpRoute, description: RouteDes
     add(status, { description: `\`${code}\`: ${summary} ${remedy}`, ...(!declared[status]?.schema && text) })
   }
   for (const [status, message] of genericErrors(description, method)) {
-    const example = { ...(buildExample(ProblemJson) as object), status, error: STATUS_CODES[status], message }
-    add(status, { description: message, schema: ProblemJson, example })
+    const example = {
+      ...(buildExample(SpringErrorJson) as object),
+      status,
+      error: STATUS_CODES[status],
+      message
+    }
+    add(status, { description: message, schema: SpringErrorJson, example })
   }
   return Object.fromEntries([...byStatus].map(([status, responses]) => [status, responseObject(responses)]))
 }

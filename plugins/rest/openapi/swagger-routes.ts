@@ -1,7 +1,7 @@
 import { Type } from '../../../src/api/index.js'
 import { readBundledFile } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { HTML_PAGE, redirect } from '../page-route.js'
+import { HTML_RESPONSE_DOC, redirect } from '../page-route.js'
 
 /** The Content Security Policy. It allows `data:` images, because Swagger UI's stylesheet embeds its icons that way. */
 const POLICY =
@@ -55,7 +55,7 @@ export function swaggerRoutes(): HttpRoute[] {
       path: '/swagger-ui/index.html',
       summary: 'Show Swagger UI',
       responses: {
-        200: HTML_PAGE,
+        200: HTML_RESPONSE_DOC,
         302: { description: 'Redirects to the login page if the user is not logged in' }
       },
       handle: () => ({

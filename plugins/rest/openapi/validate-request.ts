@@ -74,7 +74,7 @@ async function readBody(
 
 /** Loads Ajv on first use, so that a node that serves only health probes avoids the cost of loading it. */
 async function findMismatch(schema: JsonSchema, value: unknown) {
-  return (await import('./find-mismatch.js')).findMismatch(schema, value)
+  return (await import('./find-violation.js')).findViolation(schema, value)
 }
 
 /** Converts a parameter to the type of its schema. Text that cannot be converted is returned as is, and then fails validation. */

@@ -6,7 +6,7 @@ import {
   type EngineIterator,
   type EngineOpenOptions,
   type Entry,
-  PAGE_BYTES,
+  ITERATOR_PAGE_BYTES,
   WRITE_BUFFER_BYTES
 } from '../engine.js'
 
@@ -66,7 +66,13 @@ export class ClassicLevelEngine implements Engine {
   }
 
   iterator({ gte, lt, reverse = false, limit = -1 }: KeyRange): EngineIterator {
-    const iterator = this.#database.iterator({ gte, lt, reverse, limit, highWaterMarkBytes: PAGE_BYTES })
+    const iterator = this.#database.iterator({
+      gte,
+      lt,
+      reverse,
+      limit,
+      highWaterMarkBytes: ITERATOR_PAGE_BYTES
+    })
     return { next: entriesMax => iterator.nextv(entriesMax), close: () => iterator.close() }
   }
 

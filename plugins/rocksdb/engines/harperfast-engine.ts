@@ -1,7 +1,13 @@
 import { realpathSync } from 'node:fs'
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { KeyRange } from '../../../src/storage/index.js'
-import { type Engine, type EngineBatch, type EngineIterator, type Entry, PAGE_BYTES } from '../engine.js'
+import {
+  type Engine,
+  type EngineBatch,
+  type EngineIterator,
+  type Entry,
+  ITERATOR_PAGE_BYTES
+} from '../engine.js'
 import {
   type HarperfastDatabase,
   type HarperfastLibrary,
@@ -90,7 +96,7 @@ export class HarperfastEngine implements Engine {
         if (!isFirstPage && !isDone) await yieldToEventLoop()
         isFirstPage = false
         const page: Entry[] = []
-        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < PAGE_BYTES; ) {
+        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < ITERATOR_PAGE_BYTES; ) {
           const { done, value: entry } = entries.next()
           isDone = done === true
           if (done) break

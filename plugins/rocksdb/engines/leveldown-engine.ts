@@ -6,7 +6,7 @@ import {
   type EngineIterator,
   type EngineOpenOptions,
   type Entry,
-  PAGE_BYTES,
+  ITERATOR_PAGE_BYTES,
   WRITE_BUFFER_BYTES
 } from '../engine.js'
 
@@ -64,7 +64,7 @@ export class LeveldownEngine implements Engine {
   }
 
   iterator({ gte, lt, reverse = false, limit = -1 }: KeyRange): EngineIterator {
-    const iterator = this.database.iterator({ gte, lt, reverse, limit, highWaterMark: PAGE_BYTES })
+    const iterator = this.database.iterator({ gte, lt, reverse, limit, highWaterMark: ITERATOR_PAGE_BYTES })
     return {
       next: entriesMax => readPage(iterator, entriesMax),
       close: () => toPromise(done => iterator.end(done))
@@ -91,7 +91,7 @@ function readPage(iterator: LeveldownIterator, entriesMax: number): Promise<read
         if (key === undefined || value === undefined) return resolve(page)
         page.push([key, value])
         bytes += key.length + value.length
-        if (page.length >= entriesMax || bytes >= PAGE_BYTES) resolve(page)
+        if (page.length >= entriesMax || bytes >= ITERATOR_PAGE_BYTES) resolve(page)
         else step()
       })
     }

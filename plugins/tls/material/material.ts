@@ -1,12 +1,12 @@
 import type { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { reasonOf } from '../../../src/kernel/index.js'
-import type { KeyPairFiles, PortConfig } from '../port-config.js'
+import type { KeyPairFiles, TlsPortConfig } from '../port-config.js'
 import { type ConfiguredFile, readConfiguredFile, UnusableFileError } from './configured-file.js'
 import { checkKeyPair, expiryMs, formatDate, type KeyPair } from './key-pair.js'
 import { openKeyStore } from './key-store.js'
 import { certificateHosts, issuerOf, matchesHost, subjectOf } from './names.js'
-import { pemCertificates, pemKey } from './pem.js'
+import { parsePemCertificates, parsePemKey } from './pem.js'
 
 /** A port's certificate, key and trusted CAs, loaded from its files and validated. */
 export interface TlsMaterial {
@@ -26,7 +26,7 @@ export interface TlsMaterial {
 export type FileContents = ReadonlyMap<ConfiguredFile, Buffer>
 
 /** Reads a port's files sequentially, so that an error always names the first unusable file. */
-export async function readFiles({ pair, trust }: PortConfig): Promise<FileContents> {
+export async function readTlsFiles({ pair, trust }: TlsPortConfig): Promise<FileContents> {
   const own = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store]
   const contents = new Map<ConfiguredFile, Buffer>()
   for (const file of trust === undefined ? own : [...own, trust])
@@ -35,8 +35,8 @@ export async function readFiles({ pair, trust }: PortConfig): Promise<FileConten
 }
 
 /** Parses and validates a port's files. Throws `UnusableFileError` if one is unusable. */
-export async function parseMaterial(
-  config: PortConfig,
+export async function parseTlsMaterial(
+  config: TlsPortConfig,
   files: FileContents,
   nowMs: number
 ): Promise<TlsMaterial> {
@@ -67,18 +67,20 @@ export async function parseMaterial(
 
 async function openPair(pair: KeyPairFiles, files: FileContents): Promise<KeyPair> {
   if (pair.kind === 'keyStore') return openKeyStore(pair.store, files.get(pair.store)!)
-  const chain = pemCertificates(pair.chain, files.get(pair.chain)!)
-  return { key: pemKey(pair.key, files.get(pair.key)!), chain }
+  const chain = parsePemCertificates(pair.chain, files.get(pair.chain)!)
+  return { key: parsePemKey(pair.key, files.get(pair.key)!), chain }
 }
 
 /** Returns the trusted CAs, latest expiry first. */
 function trustOf(
-  { trust }: PortConfig,
+  { trust }: TlsPortConfig,
   files: FileContents,
   nowMs: number
 ): readonly X509Certificate[] | undefined {
   if (trust === undefined) return undefined
-  const authorities = [...pemCertificates(trust, files.get(trust)!)].sort((a, b) => expiryMs(b) - expiryMs(a))
+  const authorities = [...parsePemCertificates(trust, files.get(trust)!)].sort(
+    (a, b) => expiryMs(b) - expiryMs(a)
+  )
   const last = expiryMs(authorities[0]!)
   if (last < nowMs)
     throw new UnusableFileError(
@@ -103,7 +105,7 @@ function secureContext(context: SecureContextOptions, chainFile: ConfiguredFile)
 }
 
 function warningsOf(
-  { host, hostProperty }: PortConfig,
+  { host, hostProperty }: TlsPortConfig,
   { chain }: KeyPair,
   nowMs: number
 ): readonly string[] {

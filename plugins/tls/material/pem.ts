@@ -6,7 +6,7 @@ const CERTIFICATE =
   /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g
 
 /** Parses all certificates of a PEM file, in order. Throws `UnusableFileError` if there is none or one is malformed. */
-export function pemCertificates(file: ConfiguredFile, content: Buffer): readonly X509Certificate[] {
+export function parsePemCertificates(file: ConfiguredFile, content: Buffer): readonly X509Certificate[] {
   const blocks = content.toString('latin1').match(CERTIFICATE) ?? []
   if (blocks.length === 0)
     throw new UnusableFileError(
@@ -29,7 +29,7 @@ export function pemCertificates(file: ConfiguredFile, content: Buffer): readonly
 }
 
 /** Parses a PEM private key in PKCS#8 format, or in the legacy RSA or EC format. */
-export function pemKey(file: ConfiguredFile, content: Buffer): KeyObject {
+export function parsePemKey(file: ConfiguredFile, content: Buffer): KeyObject {
   try {
     return createPrivateKey(content)
   } catch (error) {

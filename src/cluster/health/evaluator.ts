@@ -1,6 +1,6 @@
 import type { ClusterObservation } from './observation.js'
 import type { FindingDraft } from './phrases.js'
-import { findProblems, isCorruption, type Problem } from './problems.js'
+import { findProblems, type HealthProblem, isCorruption } from './problems.js'
 import type { HealthReport } from './report.js'
 import { describeFinding } from './texts.js'
 
@@ -26,17 +26,17 @@ export class HealthEvaluator {
 /**
  * Identifies a problem over time. An outage keeps its key even if its cause changes, for example from "no leader" to "nodes unreachable".
  */
-function keyOf({ kind, severity, context, nodes }: Problem): string {
+function keyOf({ kind, severity, context, nodes }: HealthProblem): string {
   return JSON.stringify(severity === 'broken' ? [severity, context] : [kind, context, nodes])
 }
 
 /** Builds the report, merging problems that have the same cause in several contexts into one finding. */
 function buildReport(
-  problems: readonly Problem[],
+  problems: readonly HealthProblem[],
   facts: ClusterObservation,
-  sinceOf: (problem: Problem) => number
+  sinceOf: (problem: HealthProblem) => number
 ): HealthReport {
-  const byCause = new Map<string, Problem[]>()
+  const byCause = new Map<string, HealthProblem[]>()
   for (const problem of problems) {
     const { kind, severity, nodes, variant, context } = problem
     const cause = JSON.stringify([kind, severity, nodes, variant, isCorruption(kind) && context])
@@ -66,9 +66,9 @@ function buildReport(
   return { severity, findings: [...broken, ...degraded] }
 }
 
-function subjectOf(problems: readonly Problem[], hasBrokenFinding: boolean): FindingDraft {
+function subjectOf(problems: readonly HealthProblem[], hasBrokenFinding: boolean): FindingDraft {
   const { kind, severity, nodes } = problems[0]!
-  const contextsOf = (some: readonly Problem[]) => some.flatMap(({ context }) => context ?? [])
+  const contextsOf = (some: readonly HealthProblem[]) => some.flatMap(({ context }) => context ?? [])
   const atRisk = contextsOf(problems.filter(({ isAtRisk }) => isAtRisk))
   return { kind, severity, nodes, contexts: contextsOf(problems), atRisk, hasBrokenFinding }
 }

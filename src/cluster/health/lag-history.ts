@@ -8,7 +8,7 @@ export interface LogSample {
 }
 
 /** How far a member is behind its leader, in entries, bytes and milliseconds. */
-export interface Lag {
+export interface ReplicationLag {
   readonly entries: number
   readonly bytes: number
   readonly ms: number
@@ -46,7 +46,7 @@ export class LagHistory {
   }
 
   /** Estimates the lag of a member whose log ends at index `match`. `now` is the current size of the leader's log. */
-  lag(match: number, now: LogSample): Lag {
+  lag(match: number, now: LogSample): ReplicationLag {
     if (match >= now.last) return { entries: 0, bytes: 0, ms: 0 }
     const samples = [...this.#samples, now]
     const next = samples.findIndex(({ last }) => last > match)

@@ -21,14 +21,14 @@ export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterObser
 }
 
 /** Names the operations that are blocked while these contexts are down: appends, or configuration changes if only `_admin` is down. */
-export function blockedOperations(contexts: readonly string[]): string {
+export function formatBlockedOperations(contexts: readonly string[]): string {
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   return stores.length === 0 ? 'changes to nodes, contexts and users' : `appends to ${formatList(stores)}`
 }
 
 /** Returns the headline for an outage of these contexts, such as "Appends to orders are blocked". */
 export function outageTitle(contexts: readonly string[]): string {
-  const operations = blockedOperations(contexts)
+  const operations = formatBlockedOperations(contexts)
   return `${operations[0]!.toUpperCase()}${operations.slice(1)} are blocked`
 }
 

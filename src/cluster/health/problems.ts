@@ -4,7 +4,7 @@ import type { ClusterObservation, ContextObservation, MemberObservation, MemberS
 import type { Finding, FindingKind } from './report.js'
 
 /** A single problem in one context or on one node. Problems with the same cause are merged into a finding. */
-export interface Problem {
+export interface HealthProblem {
   readonly kind: FindingKind
   readonly severity: Finding['severity']
   readonly context?: string
@@ -25,7 +25,13 @@ const KINDS: Partial<Record<MemberState, FindingKind>> = {
 }
 
 /** Returns all problems in the cluster. For a context whose appends are blocked, only the root cause is reported. */
-export function findProblems({ node, notJoined, split, nodes, contexts }: ClusterObservation): Problem[] {
+export function findProblems({
+  node,
+  notJoined,
+  split,
+  nodes,
+  contexts
+}: ClusterObservation): HealthProblem[] {
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
   return [
@@ -46,19 +52,23 @@ export function findProblems({ node, notJoined, split, nodes, contexts }: Cluste
   ]
 }
 
-function storageFailure(node: string, context: string, contexts: readonly ContextObservation[]): Problem {
+function storageFailure(
+  node: string,
+  context: string,
+  contexts: readonly ContextObservation[]
+): HealthProblem {
   const facts = contexts.find(other => other.context === context)
   const severity = facts !== undefined && awaitsClosedReplicas(facts) ? 'broken' : 'degraded'
   return { kind: 'storageFailed', severity, context, nodes: [node] }
 }
 
-function suspendedDeletion({ context, leader, deletionSuspended }: ContextObservation): Problem[] {
+function suspendedDeletion({ context, leader, deletionSuspended }: ContextObservation): HealthProblem[] {
   return deletionSuspended !== undefined && leader !== null
     ? [{ ...degraded('deletionSuspended', leader), context }]
     : []
 }
 
-function corruptionIn(facts: ContextObservation): Problem[] {
+function corruptionIn(facts: ContextObservation): HealthProblem[] {
   const { context } = facts
   const count = countIntactReplicas(facts)
   if (count === undefined) return []
@@ -81,9 +91,9 @@ function awaitsClosedReplicas(facts: ContextObservation): boolean {
 }
 
 /** Returns a context's problems, including forks. A forked node's other problems are omitted, because their remedies would not help. */
-function withHistoryProblems(facts: ContextObservation): Problem[] {
+function withHistoryProblems(facts: ContextObservation): HealthProblem[] {
   const { context, forks = [], differingStates = [] } = facts
-  const broken = (kind: FindingKind, node: string): Problem => ({
+  const broken = (kind: FindingKind, node: string): HealthProblem => ({
     kind,
     severity: 'broken',
     context,
@@ -98,7 +108,7 @@ function withHistoryProblems(facts: ContextObservation): Problem[] {
 }
 
 /** Returns a single problem for all members that report the fork. If each member had its own advice, an operator might wipe a majority. */
-function forkIn(facts: ContextObservation): Problem[] {
+function forkIn(facts: ContextObservation): HealthProblem[] {
   const sides = findForkSides(facts)
   if (sides === undefined) return []
   const { context } = facts
@@ -113,7 +123,7 @@ export function areWritesBlocked(facts: ContextObservation): boolean {
 }
 
 /** Reports offloaded events that are missing on all reachable replicas. An unreachable SECONDARY gets its own finding instead. */
-function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextObservation): Problem[] {
+function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextObservation): HealthProblem[] {
   const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'unreachable')
   return lacksOldEvents && leader !== null && !isAway
     ? [{ ...degraded('oldEventsMissing', leader), context }]
@@ -134,7 +144,7 @@ export function hasLostQuorum(facts: ContextObservation): boolean {
   return kind === 'noMajority' || kind === 'copiesLost'
 }
 
-function problemsIn(facts: ContextObservation): Problem[] {
+function problemsIn(facts: ContextObservation): HealthProblem[] {
   const { context, members, primaries } = facts
   if (awaitsClosedReplicas(facts)) return []
   const outage = findOutage(facts)
@@ -153,7 +163,7 @@ function problemsIn(facts: ContextObservation): Problem[] {
 }
 
 /** Returns why the context cannot accept writes, or undefined if it can. */
-function findOutage(facts: ContextObservation): Pick<Problem, 'kind' | 'nodes'> | undefined {
+function findOutage(facts: ContextObservation): Pick<HealthProblem, 'kind' | 'nodes'> | undefined {
   const { leader, members, primaries, backupsNeeded } = facts
   const quorum = quorumSize(primaries)
   const all = members.filter(isPrimary)
@@ -179,7 +189,7 @@ function findOutage(facts: ContextObservation): Pick<Problem, 'kind' | 'nodes'> 
   return { kind: 'backupMissing', nodes: namesOf(missing) }
 }
 
-function degraded(kind: FindingKind, node: string): Problem {
+function degraded(kind: FindingKind, node: string): HealthProblem {
   return { kind, severity: 'degraded', nodes: [node] }
 }
 

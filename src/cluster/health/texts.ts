@@ -5,11 +5,11 @@ import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import type { ClusterObservation, ContextObservation } from './observation.js'
 import {
-  blockedOperations,
   type FindingDraft,
   type FindingText,
   findContexts,
   findNode,
+  formatBlockedOperations,
   formatRegisterNodeCommand,
   nodeUrl,
   outageTitle
@@ -98,7 +98,7 @@ function describeStorageFailure(
   const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
   const effect =
     severity === 'broken'
-      ? `Until the storage is available again, ${blockedOperations(contexts)} are blocked`
+      ? `Until the storage is available again, ${formatBlockedOperations(contexts)} are blocked`
       : 'The replica has stopped and does not count towards the quorum'
   return {
     title: `The event storage of ${formatList(contexts)} has failed on ${node}`,
@@ -117,7 +117,7 @@ function describePendingStore(
   const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
   const effect =
     severity === 'broken'
-      ? `${blockedOperations(contexts)} are blocked`
+      ? `${formatBlockedOperations(contexts)} are blocked`
       : 'the node does not count towards the quorum'
   return {
     title: `${nodes[0]} ${remedy ? 'has rejected' : 'is verifying'} its preserved event store of ${formatList(contexts)}`,
@@ -334,7 +334,7 @@ function isSecondary(node: string, context: string, facts: ClusterObservation): 
 
 function describeRisk(atRisk: readonly string[]): string {
   if (atRisk.length === 0) return 'Service is not affected'
-  return `Service is not affected, but one more node failure would block ${blockedOperations(atRisk)}`
+  return `Service is not affected, but one more node failure would block ${formatBlockedOperations(atRisk)}`
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterObservation): string {

@@ -3,7 +3,7 @@ import type { ContextFailure } from '../rpc/protocol.js'
 import { hasCaughtUp, type LeaderView } from './next-step.js'
 
 /** The leader's view of a pending membership change. */
-export interface PendingChangeState extends Omit<LeaderView, 'sinceMs'> {
+export interface StallCheckInput extends Omit<LeaderView, 'sinceMs'> {
   /** Describes what the change is waiting for. */
   readonly waitsFor: string
   /** The members that cannot be removed yet, because they may hold the last copy of old events. */
@@ -36,7 +36,7 @@ const OR_REVERT = 'or revert the change'
 /** Returns a new progress record, stamped with `nowMs`, if the membership change has advanced. Otherwise returns `before`. */
 export function trackProgress(
   before: ChangeProgress | undefined,
-  facts: PendingChangeState,
+  facts: StallCheckInput,
   nowMs: number
 ): ChangeProgress {
   const { membership, peers, oldEventsHeld } = facts
@@ -50,7 +50,7 @@ export function trackProgress(
 }
 
 /** Returns why the change is stuck and what to do, or undefined if it is not stuck. `idleMs` is the time since it last made progress. */
-export function detectStall(facts: PendingChangeState, idleMs: number): MembershipStallReason | undefined {
+export function detectStall(facts: StallCheckInput, idleMs: number): MembershipStallReason | undefined {
   const { peers, lastCopyHolders, proposalFailure, waitsFor } = facts
   for (const { node, state, transferFailures } of peers) {
     if (state === 'replicate' || (transferFailures?.count ?? 0) < TRANSFER_FAILURES_TO_REPORT) continue

@@ -60,7 +60,7 @@ export function nextMembershipStep(desired: readonly Member[], view: LeaderView)
 }
 
 /** Like `nextMembershipStep`, but leaves the `needed` members unchanged. All other changes still proceed. */
-export function nextMembershipStepRetaining(
+export function nextStepKeepingMembers(
   needed: readonly Member[],
   desired: readonly Member[],
   view: LeaderView

@@ -8,10 +8,10 @@ import {
   type ChangeProgress,
   detectStall,
   type MembershipStallReason,
-  type PendingChangeState,
+  type StallCheckInput,
   trackProgress
 } from './change-progress.js'
-import { type MembershipStep, nextMembershipStepRetaining } from './next-step.js'
+import { type MembershipStep, nextStepKeepingMembers } from './next-step.js'
 
 export interface MembershipReconcilerOptions extends ComponentOptions {
   /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
@@ -138,12 +138,12 @@ export class MembershipReconciler {
       return { step: STALE_METADATA }
     const lastCopyHolders = this.options.lastCopyHolders(context, status.membership.members)
     return {
-      step: nextMembershipStepRetaining(lastCopyHolders, metadata.membersOf(context), { sinceMs, ...status }),
+      step: nextStepKeepingMembers(lastCopyHolders, metadata.membersOf(context), { sinceMs, ...status }),
       needed: lastCopyHolders
     }
   }
 
-  #watch(change: PendingChange, facts: PendingChangeState): void {
+  #watch(change: PendingChange, facts: StallCheckInput): void {
     const nowMs = this.options.clock.monotonicMs()
     change.progress = trackProgress(change.progress, facts, nowMs)
     const stall = detectStall(facts, nowMs - change.progress.atMs)

@@ -19,12 +19,12 @@ import type { MetadataChange } from './change.js'
 import { ClusterMetadata } from './cluster-metadata.js'
 import { metadataDigest } from './metadata-digest.js'
 import { ADMIN_GROUP } from './names.js'
-import { pendingMembership } from './positions.js'
+import { joiningMembership } from './positions.js'
 import type { ContextRecord, MetadataState } from './records.js'
-import { type ChangeSchema, fieldsNewerThan, newestFeatureVersion } from './schema.js'
+import { type FieldVersions, fieldsNewerThan, newestFeatureVersion } from './schema.js'
 
 /** The persisted state of a node that is joining a cluster, is leaving one, or has left one. Regular members have none. */
-export type MembershipState =
+export type JoinLeaveState =
   | {
       readonly kind: 'joining'
       readonly cluster: string
@@ -38,7 +38,7 @@ export type MembershipState =
 
 /** The payload of a checkpoint of `_admin`. */
 export type AdminCheckpointPayload = Partial<MetadataState> & {
-  readonly here?: MembershipState
+  readonly here?: JoinLeaveState
   /** Contexts whose removal was still pending. Written only by release 0.3.0. */
   readonly removed?: readonly ContextRecord[]
 }
@@ -49,7 +49,7 @@ export interface AdminGroupOptions {
   readonly consensus: Pick<Consensus, 'membershipOf'>
   readonly log: Logger
   /** The metadata changes that this node supports. */
-  readonly schema: ChangeSchema
+  readonly schema: FieldVersions
   /** Reconciles this node with the changed metadata. If this node proposed the change, `propose` waits for the returned promise. */
   readonly onChange: () => Promise<void>
   /** Called synchronously with the contexts that a change has deleted, including during log replay at startup. */
@@ -63,7 +63,7 @@ const START: GroupPosition = { index: 0, term: 0 }
 /** This node's replica of the `_admin` log, and the cluster metadata derived from it. Every node of a cluster replicates this log. */
 export class AdminGroup {
   #metadata = new ClusterMetadata()
-  #membershipState: MembershipState | undefined
+  #membershipState: JoinLeaveState | undefined
   #corruption: string | undefined
   /** The position of the last checkpoint. Set only while the log is corrupt or lost. */
   #corruptAt: GroupPosition | undefined
@@ -83,7 +83,7 @@ export class AdminGroup {
     return this.#metadata
   }
 
-  get membershipState(): MembershipState | undefined {
+  get membershipState(): JoinLeaveState | undefined {
     return this.#membershipState
   }
 
@@ -192,8 +192,8 @@ export class AdminGroup {
    * Starts the group after a cluster has admitted this node. The admission is persisted first, so that the node does not bootstrap its own
    * cluster after a restart.
    */
-  async join(membershipState: Extract<MembershipState, { kind: 'joining' }>): Promise<void> {
-    const position = { ...START, membership: pendingMembership(membershipState.member) }
+  async join(membershipState: Extract<JoinLeaveState, { kind: 'joining' }>): Promise<void> {
+    const position = { ...START, membership: joiningMembership(membershipState.member) }
     await this.#write(position, { here: membershipState })
     await this.#start(position)
   }
@@ -221,7 +221,7 @@ export class AdminGroup {
     const { sequencer } = this.options
     const cluster = this.#metadata.cluster ?? this.#membershipState?.cluster
     if (this.#membershipState?.kind !== 'leaving') {
-      const here: MembershipState = { kind: 'leaving', cluster, ...(asNew && { asNew }) }
+      const here: JoinLeaveState = { kind: 'leaving', cluster, ...(asNew && { asNew }) }
       await this.#write(sequencer.applied(ADMIN_GROUP), { ...this.#metadata.snapshot(), here })
     }
     this.#isRunning = false
@@ -356,7 +356,7 @@ export class AdminGroup {
 }
 
 /** Returns the id of the cluster that a node belonged to, or was joining, at a checkpoint of `_admin`. */
-export function clusterIdAt(checkpoint: GroupCheckpoint | undefined): string | undefined {
+export function checkpointClusterId(checkpoint: GroupCheckpoint | undefined): string | undefined {
   const { cluster, here } = (checkpoint?.payload ?? {}) as AdminCheckpointPayload
   return cluster ?? (here?.kind === 'joining' ? here.cluster : undefined)
 }

@@ -5,7 +5,7 @@ import type { AdminCheckpointPayload } from './admin-group.js'
 import { deleteContext } from './context-changes.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { addMissingNodeRecord } from './node-changes.js'
-import { asSoleMember, memberIdAt } from './positions.js'
+import { memberIdAt, withSoleMember } from './positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type ContextRecord,
@@ -72,7 +72,8 @@ export class BackedUpMetadata {
 
 /** Returns a group's position in a restored single-node cluster. Index and term are retained, because the event files refer to them. */
 export function toSingleNodePosition(position: GroupPosition, node: string): GroupPosition {
-  const { removed: _, ...membership } = asSoleMember(position, { id: BOOTSTRAP_MEMBER_ID, node }).membership!
+  const { removed: _, ...membership } = withSoleMember(position, { id: BOOTSTRAP_MEMBER_ID, node })
+    .membership!
   return { ...position, membership }
 }
 

@@ -3,18 +3,18 @@ import type { Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ChangeOfKind, MetadataChange } from './change.js'
 import {
-  balanceProcessor,
   convertContext,
   createContext,
   deleteContext,
   purgeContext,
+  setAutoBalancing,
   updateContext
 } from './context-changes.js'
 import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
   addMissingNodeRecord,
-  initialise,
+  initialiseMetadata,
   moveNode,
   pruneRemovedNodes,
   recoverFromQuorumLoss,
@@ -190,7 +190,7 @@ function tryChange(state: MetadataState, change: MetadataChange): MetadataState 
 function applyChange(state: MetadataState, change: MetadataChange): MetadataState {
   switch (change.kind) {
     case 'initialise':
-      return state.initialised ? state : withInitialContexts(initialise(state, change), change)
+      return state.initialised ? state : withInitialContexts(initialiseMetadata(state, change), change)
     case 'applyTemplate':
       return state.initialised ? state : applyTemplate(state, change)
     case 'adoptNode':
@@ -222,7 +222,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'purgeContext':
       return pruneRemovedNodes(purgeContext(state, change))
     case 'balanceProcessor':
-      return balanceProcessor(state, change)
+      return setAutoBalancing(state, change)
     case 'access': {
       const hasContext = (name: string) =>
         name === ADMIN_CONTEXT || state.contexts.some(context => context.name === name)

@@ -1,7 +1,7 @@
 import type { Consensus } from '../../consensus/index.js'
 import type { EventStore, Sequencer } from '../../eventstore/index.js'
 import type { Clock, Logger } from '../../kernel/index.js'
-import type { PeerLink, RpcClient } from '../../peers/index.js'
+import type { PeerConnectivity, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from './admin-group.js'
 import type { ClusterMetadata } from './cluster-metadata.js'
 import type { MarkerFiles } from './marker-files.js'
@@ -14,7 +14,7 @@ export interface NodeServices {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
   readonly consensus: Consensus
-  readonly link: PeerLink
+  readonly link: PeerConnectivity
   readonly markers: MarkerFiles
   readonly clock: Clock
   readonly log: Logger

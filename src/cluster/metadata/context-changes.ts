@@ -45,7 +45,7 @@ export function convertContext(
 }
 
 /** Turns automatic load balancing on or off for an event processor. */
-export function balanceProcessor(
+export function setAutoBalancing(
   state: MetadataState,
   change: ChangeOfKind<'balanceProcessor'>
 ): MetadataState {

@@ -76,7 +76,7 @@ export function retentionPolicy(
   if (hasSecondary)
     return { retentionMs: time === '' ? defaultMs : retentionMs, deletes: false, ignoresDeleted }
   const configError = deletionConfigError(properties)
-  if (configError === undefined && requestsDeletion(properties))
+  if (configError === undefined && enablesDeletion(properties))
     return { retentionMs, deletes: true, ignoresDeleted }
   return {
     retentionMs: Number.POSITIVE_INFINITY,
@@ -87,7 +87,7 @@ export function retentionPolicy(
 }
 
 /** Returns whether the properties set a retention time and enable deletion of the last copy. */
-export function requestsDeletion(properties: Properties): boolean {
+export function enablesDeletion(properties: Properties): boolean {
   return (
     Boolean(properties[RETENTION_TIME_PROPERTY]) &&
     parseBoolean(properties[DELETES_LAST_COPY_PROPERTY] ?? '') === true
@@ -96,7 +96,7 @@ export function requestsDeletion(properties: Properties): boolean {
 
 /** Checks the deletion settings regardless of member roles, because the last SECONDARY can be removed at any time. */
 function deletionConfigError(properties: Properties): string | undefined {
-  if (!requestsDeletion(properties)) return undefined
+  if (!enablesDeletion(properties)) return undefined
   const time = properties[RETENTION_TIME_PROPERTY]!
   if (parseRetentionMs(time) !== undefined && parseList(time).every(item => /\d[a-z]/i.test(item)))
     return undefined

@@ -21,12 +21,12 @@ import {
   type NodeRecord,
   storesEvents
 } from './records.js'
-import { toRecoveredContext, withRecovery } from './recovery-changes.js'
+import { toRecoveredContext, withRecoveryRecord } from './recovery-changes.js'
 
 const PORT_MAX = 65_535
 
 /** Marks the cluster as initialised, and records its id and first node if the change includes them. */
-export function initialise(
+export function initialiseMetadata(
   state: MetadataState,
   { cluster, node }: ChangeOfKind<'initialise'>
 ): MetadataState {
@@ -194,7 +194,7 @@ export function recoverFromQuorumLoss(
   const without = state.nodes.filter(node => node !== survivor).map(node => node.name)
   return {
     ...(recovery
-      ? withRecovery(state, { ...recovery, node: name, without, lostCluster: state.cluster! })
+      ? withRecoveryRecord(state, { ...recovery, node: name, without, lostCluster: state.cluster! })
       : state),
     ...(access && { access }),
     cluster,

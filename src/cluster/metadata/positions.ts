@@ -4,7 +4,7 @@ import { BOOTSTRAP_MEMBER_ID, type ContextRecord, storesEvents } from './records
 const EMPTY_CONF = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
 /** Returns the membership of a new member that knows no other members yet and is waiting for a leader to add it. */
-export function pendingMembership(id: number): Membership {
+export function joiningMembership(id: number): Membership {
   return { self: id, conf: EMPTY_CONF, members: [] }
 }
 
@@ -14,8 +14,8 @@ export function pendingMembership(id: number): Membership {
  * record.
  */
 export function initialMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
-  if (founders === undefined) return id === BOOTSTRAP_MEMBER_ID ? undefined : pendingMembership(id)
-  if (!founders.some(member => member.id === id)) return pendingMembership(id)
+  if (founders === undefined) return id === BOOTSTRAP_MEMBER_ID ? undefined : joiningMembership(id)
+  if (!founders.some(member => member.id === id)) return joiningMembership(id)
   const idsOf = (isDesired: (member: Member) => boolean) =>
     founders.filter(isDesired).map(member => member.id)
   return {
@@ -35,7 +35,7 @@ export function withMemberId(position: GroupPosition, id: number): GroupPosition
 }
 
 /** Returns the same position with the given member as the only voter, so that it can elect itself. */
-export function asSoleMember(
+export function withSoleMember(
   position: GroupPosition,
   { id, node }: Pick<Member, 'id' | 'node'>
 ): GroupPosition {

@@ -20,7 +20,9 @@ export function recoverContexts(
   const names = new Set(recovery.contexts.map(context => context.name))
   const all = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
   // If two nodes attempt a recovery concurrently, the first one wins and supersedes the other's replica.
-  const chosen = all.filter(context => names.has(context.name) && !isSuperseded(context.continued, member))
+  const chosen = all.filter(
+    context => names.has(context.name) && !isExcludedByRecovery(context.continued, member)
+  )
   if (chosen.length === 0 || chosen.length < names.size)
     throw new ServerError(
       'AXONIQ-2107',
@@ -34,7 +36,7 @@ export function recoverContexts(
   const dropped = group.members.filter(({ id }) => id !== member)
   const continued = { member, firstNewId: state.nextMember, dropped: dropped.map(({ id }) => id) }
   return {
-    ...withRecovery(state, { ...recovery, node, without: dropped.map(other => other.node) }),
+    ...withRecoveryRecord(state, { ...recovery, node, without: dropped.map(other => other.node) }),
     groups: isWhole ? replaceItem(state.groups, group, alone) : sortedByName([...state.groups, alone]),
     contexts: state.contexts.map(context =>
       names.has(context.name)
@@ -45,7 +47,10 @@ export function recoverContexts(
 }
 
 /** Returns whether a quorum-loss recovery excluded this member's replica. If so, its events may have diverged from the survivor's. */
-export function isSuperseded(continued: ContextRecovery | undefined, id: number | undefined): boolean {
+export function isExcludedByRecovery(
+  continued: ContextRecovery | undefined,
+  id: number | undefined
+): boolean {
   return continued !== undefined && id !== undefined && id !== continued.member && id < continued.firstNewId
 }
 
@@ -59,7 +64,7 @@ export function toRecoveredContext({ continued: _, ...context }: ContextRecord):
 }
 
 /** Adds a recovery to the history. Beyond `RECOVERIES_MAX`, evicts the oldest recovery of the same kind (cluster or context). */
-export function withRecovery(state: MetadataState, recovery: RecoveryRecord): MetadataState {
+export function withRecoveryRecord(state: MetadataState, recovery: RecoveryRecord): MetadataState {
   const all = [...(state.recoveries ?? []), recovery]
   const sameKind = all.filter(
     ({ lostCluster }) => (lostCluster === undefined) === (recovery.lostCluster === undefined)

@@ -19,7 +19,7 @@ type FieldsSince<T> = keyof T extends number
     : { readonly [F in keyof T]-?: Since<NonNullable<T[F]>> }
 
 /** A feature version, or a map from field or kind names to nested schemas. */
-export type ChangeSchema = number | { readonly [word: string]: ChangeSchema }
+export type FieldVersions = number | { readonly [word: string]: FieldVersions }
 
 const NODE = {
   name: 1,
@@ -98,7 +98,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
 }
 
 /** Returns the highest feature version in a schema. */
-export function newestFeatureVersion(schema: ChangeSchema): number {
+export function newestFeatureVersion(schema: FieldVersions): number {
   return typeof schema === 'number' ? schema : Math.max(...Object.values(schema).map(newestFeatureVersion))
 }
 
@@ -109,7 +109,7 @@ export function newestFeatureVersion(schema: ChangeSchema): number {
 export function fieldsNewerThan(
   featureVersion: number,
   value: unknown,
-  schema: ChangeSchema | undefined
+  schema: FieldVersions | undefined
 ): string[] {
   if (typeof schema !== 'object' || typeof value !== 'object' || value === null) return []
   if (Array.isArray(value))
@@ -127,6 +127,6 @@ export function fieldsNewerThan(
   })
 }
 
-function oldestFeatureVersion(schema: ChangeSchema): number {
+function oldestFeatureVersion(schema: FieldVersions): number {
   return typeof schema === 'number' ? schema : Math.min(...Object.values(schema).map(oldestFeatureVersion))
 }

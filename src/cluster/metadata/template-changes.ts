@@ -2,7 +2,7 @@ import type { ChangeOfKind } from './change.js'
 import { createContext } from './context-changes.js'
 import { createGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT } from './names.js'
-import { initialise } from './node-changes.js'
+import { initialiseMetadata } from './node-changes.js'
 import type { MetadataState, PlannedRole } from './records.js'
 
 /**
@@ -12,7 +12,7 @@ export function applyTemplate(
   empty: MetadataState,
   { cluster, node, template }: ChangeOfKind<'applyTemplate'>
 ): MetadataState {
-  let state = initialise(empty, { kind: 'initialise', cluster, node })
+  let state = initialiseMetadata(empty, { kind: 'initialise', cluster, node })
   const planned: PlannedRole[] = []
   for (const { name, roles } of template.groups) {
     if (name !== ADMIN_CONTEXT)

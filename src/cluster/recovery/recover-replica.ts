@@ -1,7 +1,7 @@
 import type { Member, Membership } from '../../consensus/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
 import type { ContextRecord, ContextRecovery } from '../metadata/records.js'
-import { isSuperseded } from '../metadata/recovery-changes.js'
+import { isExcludedByRecovery } from '../metadata/recovery-changes.js'
 import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 
 export interface RecoverReplicaOptions extends ComponentOptions {
@@ -20,7 +20,7 @@ export async function recoverReplica(
   const { eventStore, consensus, orphans, log } = options
   const { name, group, continued } = record
   // The leader does not notify a member without a log that it was removed, so discard the state that this member has observed.
-  if (isSuperseded(continued, consensus.observed.get(group)?.self)) consensus.observed.forget(group)
+  if (isExcludedByRecovery(continued, consensus.observed.get(group)?.self)) consensus.observed.forget(group)
   if (continued === undefined) return false
   const status = consensus.status(group)
   if (orphans.has(record) && desired?.id === continued.member)

@@ -5,7 +5,7 @@ import { StorageCorruptionError } from '../../storage/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { NodeServices } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { asSoleMember, includesSelf, memberIdAt, predatesJournalLoss } from '../metadata/positions.js'
+import { includesSelf, memberIdAt, predatesJournalLoss, withSoleMember } from '../metadata/positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type MetadataState,
@@ -14,7 +14,7 @@ import {
 } from '../metadata/records.js'
 
 /** A `RecoveryDecision` whose `contexts` may be absent. At startup, the last token of each context is not known yet. */
-export type SurvivorDecision = Omit<RecoveryDecision, 'contexts'> & Partial<RecoveryDecision>
+export type PartialRecoveryDecision = Omit<RecoveryDecision, 'contexts'> & Partial<RecoveryDecision>
 
 const START = { index: 0, term: 0 }
 
@@ -66,7 +66,7 @@ export async function forceSingleNodeCluster(
 /** Completes a cluster recovery: records the new cluster id in `_admin`, and removes all other nodes. */
 export async function assignNewClusterId(
   admin: AdminGroup,
-  { cluster, decision }: { cluster: string; decision: SurvivorDecision },
+  { cluster, decision }: { cluster: string; decision: PartialRecoveryDecision },
   { eventStore, describe, log }: NodeServices
 ): Promise<void> {
   const { checkpointer } = eventStore
@@ -146,7 +146,7 @@ function undesiredReplicas(
  */
 function surviveWithoutLog(group: number, { eventStore, describe }: NodeServices): Promise<void> {
   const { position, payload } = eventStore.checkpointer.newest(group)!
-  const alone = asSoleMember(position, {
+  const alone = withSoleMember(position, {
     id: memberIdAt(position) ?? BOOTSTRAP_MEMBER_ID,
     node: describe().name
   })

@@ -9,7 +9,7 @@ import {
   type RepairSources,
   subtractRanges
 } from '../../eventstore/index.js'
-import { MISSING_FILE, type TokenRange } from '../../storage/index.js'
+import { MISSING_FILE_REASON, type TokenRange } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ComponentOptions } from '../metadata/component-options.js'
@@ -99,7 +99,7 @@ export class ClusterRepair {
       ),
       isClosed,
       problem: segments.find(({ problem }) => problem !== undefined)?.problem,
-      isMissing: segments.every(({ reason }) => reason === MISSING_FILE),
+      isMissing: segments.every(({ reason }) => reason === MISSING_FILE_REASON),
       supply: reportedSupply(segments.flatMap(({ supply }) => supply ?? []))
     }))
     const scrubProblem =

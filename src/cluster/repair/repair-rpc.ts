@@ -2,7 +2,7 @@ import type { RecoverableEvents } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import {
-  RECORDS_BYTES_MAX,
+  RECORD_READ_BYTES_MAX,
   type RecordSource,
   type SegmentSummary,
   type TokenRange
@@ -75,7 +75,7 @@ export class PeerRecordSource implements RecordSource {
   }
 
   records(token: number, offset: number, length: number): Promise<Buffer> {
-    const request = { ...this.#source, token, offset, length: Math.min(length, RECORDS_BYTES_MAX) }
+    const request = { ...this.#source, token, offset, length: Math.min(length, RECORD_READ_BYTES_MAX) }
     return this.#read(RepairRpc.records, request)
   }
 
@@ -151,7 +151,7 @@ export function repairMethods({ eventStore, consensus }: ComponentOptions): Grpc
     method(RepairRpc.records, ({ token, offset, length }, source) => {
       if (
         [token, offset, length].every(n => Number.isSafeInteger(n) && n >= 0) &&
-        length <= RECORDS_BYTES_MAX
+        length <= RECORD_READ_BYTES_MAX
       )
         return source.records(token, offset, length)
       throw new ServerError('AXONIQ-7000', `invalid read of ${length} bytes at offset ${offset}`)

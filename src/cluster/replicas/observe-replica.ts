@@ -7,7 +7,7 @@ import {
   type ContextRecovery,
   storesEvents
 } from '../metadata/records.js'
-import { isSuperseded } from '../metadata/recovery-changes.js'
+import { isExcludedByRecovery } from '../metadata/recovery-changes.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
 import type { DesiredReplica, LocalReplicaState } from './plan.js'
 
@@ -83,7 +83,7 @@ export function observeReplica(
   }
   if (replica === undefined) return [desired, undefined]
   const isOrphaned = replica.phase === 'closed' && record !== undefined && orphans.has(record)
-  const isCommitted = wasAbandoned || isSuperseded(context?.continued, idOnDisk)
+  const isCommitted = wasAbandoned || isExcludedByRecovery(context?.continued, idOnDisk)
   const isReported = context !== undefined && isFenced(context, idOnDisk)
   const local: LocalReplicaState = {
     state: isOrphaned ? 'orphaned' : replica.phase,

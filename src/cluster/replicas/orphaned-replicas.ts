@@ -1,6 +1,6 @@
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { QuarantineReason } from '../../eventstore/index.js'
-import { asSoleMember, includesSelf, predatesJournalLoss, withMemberId } from '../metadata/positions.js'
+import { includesSelf, predatesJournalLoss, withMemberId, withSoleMember } from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
@@ -48,7 +48,7 @@ export class OrphanedReplicas {
     const before = this.#positionOf(record.group)!
     const { members, removed = [] } = before.membership!
     const removedIds = [...new Set([...removed, ...dropped, ...members.map(({ id }) => id)])]
-    const position = asSoleMember(
+    const position = withSoleMember(
       { ...before, membership: { ...before.membership!, removed: removedIds } },
       member
     )

@@ -32,7 +32,7 @@ export const ClusterRpc = {
     inAnyCluster: true
   }),
   replicas: defineRpc<object, readonly ReplicaSummary[]>('/myelin.Cluster/Copies', WAITS_FOR_LEADER),
-  report: defineRpc<NodeReport, ReportResponse>('/myelin.Cluster/Report'),
+  report: defineRpc<NodeReport, NodeReportResponse>('/myelin.Cluster/Report'),
   /** Transfers the leadership of a group. Must be sent to its current leader. */
   transferLeadership: defineRpc<TransferLeadershipRequest, { readonly leader: string }>(
     '/myelin.Cluster/TransferLeadership',
@@ -269,7 +269,7 @@ export interface CorruptionReport {
   readonly supply?: RecoverableEvents | undefined
 }
 
-export interface ReportResponse {
+export interface NodeReportResponse {
   /** Whether the receiver is a cluster member. If not, it has lost its data or journal. Absent during startup and in older releases. */
   readonly isMember?: boolean | undefined
 }

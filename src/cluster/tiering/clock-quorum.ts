@@ -37,7 +37,7 @@ export function majorityClockOffset(readings: readonly ClockReading[]): ClockOff
  * Returns whether the agreed time has jumped between two readings. Any two majorities share a node, so the two intervals overlap unless a
  * clock was stepped or this machine was suspended.
  */
-export function hasJumped(before: ClockOffset, now: ClockOffset): boolean {
+export function hasClockJumped(before: ClockOffset, now: ClockOffset): boolean {
   return Math.abs(distanceMs(before, now)) > JUMP_MS_MIN
 }
 

@@ -6,12 +6,12 @@ import {
   type ClockOffset,
   type ClockReading,
   describeClocks,
-  hasJumped,
+  hasClockJumped,
   majorityClockOffset
 } from './clock-quorum.js'
 
 /** The current time according to a majority of the nodes' clocks. */
-export interface AgreedTime {
+export interface MajorityTime {
   /** Bounds on the current time, in milliseconds since the epoch. */
   readonly earliestMs: number
   readonly latestMs: number
@@ -22,7 +22,7 @@ export interface AgreedTime {
 }
 
 /** The agreed time, or a description of the clocks that are skewed or unreachable. */
-export type ClusterTime = AgreedTime | { readonly disagreement: string }
+export type ClusterTime = MajorityTime | { readonly disagreement: string }
 
 interface Steady {
   readonly offset: ClockOffset
@@ -102,7 +102,7 @@ export class ClusterClock {
       offset === undefined ? `as seen from ${self}, ${describeClocks(readings, own)}` : undefined
     if (offset === undefined) return
     const steady = this.#steady ?? { offset, sinceMs: nowMs, hasJumped: false }
-    this.#steady = hasJumped(steady.offset, offset)
+    this.#steady = hasClockJumped(steady.offset, offset)
       ? { offset, sinceMs: nowMs, hasJumped: true }
       : { ...steady, offset }
     this.#warnOnSkew(readings, offset)

@@ -19,7 +19,7 @@ export class DeletionSuspendedError extends Error {
   }
 }
 
-export interface DeletionInput {
+export interface DeletionRoundInput {
   readonly replica: ReplicaView
   readonly policy: RetentionPolicy
   /** How long ago this node first observed the policy, measured on its monotonic clock. */
@@ -38,7 +38,7 @@ export class DeletionRound {
 
   constructor(
     private readonly options: ComponentOptions,
-    private readonly input: DeletionInput
+    private readonly input: DeletionRoundInput
   ) {
     this.#retentionMs = input.policy.deletes ? input.policy.retentionMs : Number.POSITIVE_INFINITY
   }

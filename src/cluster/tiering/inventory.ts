@@ -16,7 +16,7 @@ export interface ReplicaInventory {
 }
 
 /** The desired members of a context, and the events that its actual members hold. */
-export interface InventoryInput {
+export interface LastCopyCheckInput {
   readonly desired: readonly Member[]
   readonly revision: number
   /** The inventories of the members that responded, including the leader. */
@@ -45,7 +45,7 @@ export function countOldEvents(inventories: readonly ReplicaInventory[]): number
  */
 export function mayHoldLastCopy(
   departing: Member,
-  { desired, revision, inventories }: InventoryInput
+  { desired, revision, inventories }: LastCopyCheckInput
 ): boolean {
   const from = Math.max(...inventories.map(({ firstToken }) => firstToken))
   const to = Math.max(...inventories.map(({ expiredBefore }) => expiredBefore))

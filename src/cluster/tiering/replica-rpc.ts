@@ -1,4 +1,4 @@
-import { ReturnedSegments } from '../../eventstore/index.js'
+import { ReusableSegments } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
@@ -99,7 +99,7 @@ async function summaryFor(
   // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, but the leader may need this segment to
   // build the snapshot. Responding from the preserved files breaks that deadlock.
   if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
-    return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
+    return new ReusableSegments(options).describeRewritten([segment, nextToken], versionMin)
   const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
   // During a transformation, some of the files with these tokens may already be rewritten while others are not.

@@ -1,6 +1,6 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
-import { requestsDeletion, retentionPolicy } from '../metadata/context-properties.js'
+import { enablesDeletion, retentionPolicy } from '../metadata/context-properties.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { ContextFailure, RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
@@ -130,8 +130,7 @@ export class Retention {
     return metadata()
       .contexts.filter(
         record =>
-          (eventStore.find(record)?.state.segments.activeSegment ?? 0) > 0 ||
-          requestsDeletion(record.metaData)
+          (eventStore.find(record)?.state.segments.activeSegment ?? 0) > 0 || enablesDeletion(record.metaData)
       )
       .flatMap(record => ReplicaView.of(this.options, record) ?? [])
   }

@@ -14,7 +14,7 @@ export class ConfChangeError extends Error {
  * Computes the next configuration without modifying the current one (Raft §6, dissertation §4.3; `confchange.Changer` in etcd). Members
  * that stay in the group keep their `Progress`. All methods throw `ConfChangeError` for an invalid change.
  */
-export class Changer {
+export class ConfChanger {
   readonly #config: GroupConfig
   readonly #progress: Map<MemberId, Progress>
 

@@ -10,7 +10,7 @@ export interface GateRule {
  * An additional commit condition, enforced by the leader. An entry must be stored by a majority of the voters, and also by at least
  * `required` of the learners in `members`. The gate can only delay a commit, so Raft's safety proof still holds.
  */
-export class Gate implements GateRule {
+export class LearnerGate implements GateRule {
   members: readonly MemberId[] = []
   required = 0
 

@@ -26,10 +26,10 @@ export class GroupConfig {
 
   toConfState(): ConfState {
     return {
-      voters: ascending(this.voters),
-      outgoing: ascending(this.outgoing),
-      learners: ascending(this.learners),
-      learnersNext: ascending(this.learnersNext),
+      voters: sortedIds(this.voters),
+      outgoing: sortedIds(this.outgoing),
+      learners: sortedIds(this.learners),
+      learnersNext: sortedIds(this.learnersNext),
       autoLeave: this.autoLeave
     }
   }
@@ -43,12 +43,12 @@ export class GroupConfig {
   }
 }
 
-export function ascending(ids: Iterable<MemberId>): MemberId[] {
+export function sortedIds(ids: Iterable<MemberId>): MemberId[] {
   return [...ids].sort((a, b) => a - b)
 }
 
 function describe(ids: ReadonlySet<MemberId>): string {
-  return `(${ascending(ids)
+  return `(${sortedIds(ids)
     .map(id => id.toString(16))
     .join(' ')})`
 }

@@ -10,7 +10,7 @@ import {
   type SnapshotMeta,
   type Term
 } from './types.js'
-import { Unstable } from './unstable.js'
+import { UnstableLog } from './unstable.js'
 
 export interface LogOptions {
   readonly view: LogView
@@ -25,7 +25,7 @@ export interface LogOptions {
  * Invariant: firstIndex - 1 <= applied <= applying <= committed <= lastIndex.
  */
 export class RaftLog {
-  readonly unstable: Unstable
+  readonly unstable: UnstableLog
   committed: Index
   /** Index of the last entry that was handed to the driver to be applied. */
   applying: Index
@@ -39,7 +39,7 @@ export class RaftLog {
   constructor(private readonly options: LogOptions) {
     const { view, trace } = options
     const compacted = view.firstIndex() - 1
-    this.unstable = new Unstable(view.lastIndex() + 1, trace)
+    this.unstable = new UnstableLog(view.lastIndex() + 1, trace)
     this.committed = compacted
     this.applying = compacted
     this.applied = compacted

@@ -1,4 +1,4 @@
-import { Changer } from './changer.js'
+import { ConfChanger } from './changer.js'
 import { type ConfChange, encodeConfChange, entersJoint, isLeaveJoint, LEAVE_JOINT } from './conf-change.js'
 import type { GateRule } from './gate.js'
 import { Message, MessageType } from './message.js'
@@ -11,7 +11,7 @@ import { type ConfState, EntryKind, type Index, isMember, NONE, Role, type Snaps
 /** Placeholder flow control limits. They are used when a configuration is computed without being activated. */
 const NO_LIMITS = { inflightMessagesMax: 1, inflightBytesMax: 0 }
 
-export interface AppliedChange {
+export interface ConfChangeInput {
   readonly change: ConfChange
   /** Computes the commit gate for the new configuration. If undefined, the gate is unchanged. */
   readonly computeGate: ((conf: ConfState) => GateRule) | undefined
@@ -21,9 +21,13 @@ export interface AppliedChange {
  * Applies the configuration change at `index` and returns the resulting configuration. The change is skipped if an installed snapshot
  * already includes it. Applying it a second time could fail, or undo a later change.
  */
-export function applyConfChange(raft: Raft, index: Index, { change, computeGate }: AppliedChange): ConfState {
+export function applyConfChange(
+  raft: Raft,
+  index: Index,
+  { change, computeGate }: ConfChangeInput
+): ConfState {
   if (index <= raft.confIndex) return raft.tracker.config.toConfState()
-  const changer = new Changer(raft.tracker, raft.log.lastIndex)
+  const changer = new ConfChanger(raft.tracker, raft.log.lastIndex)
   if (isLeaveJoint(change)) raft.tracker = changer.leaveJoint()
   else if (entersJoint(change)) raft.tracker = changer.enterJoint(change)
   else raft.tracker = changer.simple(change.changes)
@@ -124,7 +128,7 @@ export function describeConfState(conf: ConfState): string {
 
 /** Returns the configuration that results from applying `change` to `conf`. Has no side effects. */
 export function confStateAfter(conf: ConfState, change: ConfChange): ConfState {
-  const changer = new Changer(restoreConfig(conf, 0, NO_LIMITS), 0)
+  const changer = new ConfChanger(restoreConfig(conf, 0, NO_LIMITS), 0)
   if (isLeaveJoint(change)) return changer.leaveJoint().config.toConfState()
   const tracker = entersJoint(change) ? changer.enterJoint(change) : changer.simple(change.changes)
   return tracker.config.toConfState()

@@ -10,7 +10,7 @@ import type { Ready } from './ready.js'
 import {
   broadcastAppend,
   maybeCommit,
-  resumeAfterLoad,
+  resumeAfterLogRead,
   resumeSnapshots,
   sendCommitIndex
 } from './replication.js'
@@ -125,7 +125,7 @@ export class RaftCore {
   /** Signals that the log view has loaded the requested entries into memory. */
   entriesLoaded(): void {
     this.raft.log.entriesLoaded()
-    if (this.raft.role === Role.leader) resumeAfterLoad(this.raft)
+    if (this.raft.role === Role.leader) resumeAfterLogRead(this.raft)
   }
 
   /** Sends a deferred commit index to the peers that have not received it yet. Returns the number of peers notified. */

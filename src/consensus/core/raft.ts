@@ -1,6 +1,6 @@
 import { describeNewRaft, messageName } from './describe.js'
 import { handleVoteRequest, hup } from './election.js'
-import { Gate } from './gate.js'
+import { LearnerGate } from './gate.js'
 import { invariant } from './invariant.js'
 import { RaftLog } from './log.js'
 import { completeAutoLeave, switchToConfig } from './membership.js'
@@ -41,7 +41,7 @@ export class Raft {
   readonly id: MemberId
   readonly log: RaftLog
   readonly trace: Trace
-  readonly gate = new Gate()
+  readonly gate = new LearnerGate()
   term: Term = 0
   vote: MemberId = NONE
   leader: MemberId = NONE

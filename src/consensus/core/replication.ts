@@ -72,7 +72,7 @@ function nextEntries(raft: Raft, progress: Progress): readonly Entry[] {
 }
 
 /** Resumes replication to the peers whose entries had to be loaded from disk. */
-export function resumeAfterLoad(raft: Raft): void {
+export function resumeAfterLogRead(raft: Raft): void {
   for (const id of raft.tracker.ids) {
     const progress = raft.tracker.progress.get(id)!
     if (!progress.loading || id === raft.id) continue

@@ -5,11 +5,11 @@ import { type Entry, entrySize, payloadSize, type SnapshotMeta } from './types.j
 /** Marks the entries and the snapshot of a completed write as stable. */
 export function handleStorageAppendResponse(raft: Raft, { index, logTerm, snapshot }: Message): void {
   if (index !== 0) raft.log.stableTo(index, logTerm)
-  if (snapshot !== undefined) appliedSnapshot(raft, snapshot)
+  if (snapshot !== undefined) markSnapshotApplied(raft, snapshot)
 }
 
 /** Marks a snapshot as stable and applied. */
-export function appliedSnapshot(raft: Raft, { index }: SnapshotMeta): void {
+export function markSnapshotApplied(raft: Raft, { index }: SnapshotMeta): void {
   raft.log.stableSnapshotTo(index)
   raft.appliedTo(index, 0)
 }

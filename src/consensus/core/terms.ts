@@ -1,7 +1,7 @@
 import { describeLease, describeVote, messageName } from './describe.js'
 import { isVoteRequest, Message, MessageType } from './message.js'
 import type { Raft } from './raft.js'
-import { appliedSnapshot } from './storage-responses.js'
+import { markSnapshotApplied } from './storage-responses.js'
 import { NONE } from './types.js'
 import { attachCommitInfo, maybeCommitByVote } from './vote-commit.js'
 
@@ -51,7 +51,7 @@ export function handleLowerTerm(raft: Raft, message: Message): void {
           `${raft.hex} [term: ${raft.term}] ignored entry appends from a MsgStorageAppendResp message with lower term [term: ${message.term}]`
       )
     }
-    if (message.snapshot !== undefined) appliedSnapshot(raft, message.snapshot)
+    if (message.snapshot !== undefined) markSnapshotApplied(raft, message.snapshot)
   } else {
     raft.trace.info(
       () =>

@@ -1,4 +1,4 @@
-import { ascending, type GroupConfig } from './group-config.js'
+import { type GroupConfig, sortedIds } from './group-config.js'
 import { Progress, type ProgressLimits } from './progress.js'
 import { jointCommittedIndex, jointVoteResult, VoteResult } from './quorum.js'
 import type { Index, MemberId } from './types.js'
@@ -16,8 +16,8 @@ export class ProgressTracker {
     readonly progress: Map<MemberId, Progress>,
     readonly limits: ProgressLimits
   ) {
-    this.ids = ascending(progress.keys())
-    this.voterIds = ascending(new Set([...config.voters, ...config.outgoing]))
+    this.ids = sortedIds(progress.keys())
+    this.voterIds = sortedIds(new Set([...config.voters, ...config.outgoing]))
   }
 
   get isSingleton(): boolean {

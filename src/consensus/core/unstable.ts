@@ -6,7 +6,7 @@ import type { Entry, Index, SnapshotMeta, Term } from './types.js'
  * The tail of the log that is not known to be durable yet (`unstable` in etcd). `entries[i]` has index `offset + i`. Entries below
  * `offsetInProgress` are being written.
  */
-export class Unstable {
+export class UnstableLog {
   /** An incoming snapshot that replaces the entire stored log, held here until it is durable. */
   snapshot: SnapshotMeta | undefined
   snapshotInProgress = false

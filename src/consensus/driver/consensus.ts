@@ -1,12 +1,12 @@
 import { StorageBusyError } from '../../storage/index.js'
 import type { RaftCore } from '../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../ports.js'
-import type { StateTransfers } from '../transfer/index.js'
+import type { TransferManager } from '../transfer/index.js'
 import {
   GroupFailedError,
   NotLeaderError,
   NotStoredError,
-  RetryReadError,
+  RetryableReadError,
   shuttingDownError,
   stoppedGroupReadError
 } from './errors.js'
@@ -47,7 +47,7 @@ export class Consensus {
   readonly metrics: ConsensusMetrics
   readonly loop: GroupScheduler
   readonly cache: LogCache
-  readonly transfers: StateTransfers
+  readonly transfers: TransferManager
   /** The groups in which this node has the MESSAGING_ONLY role. */
   readonly observed: ObservedGroups
   readonly recoveredLog: RecoveredLog
@@ -166,12 +166,12 @@ export class Consensus {
 
   /**
    * Resolves once this node has applied everything that was committed before the call. A subsequent read is then linearizable (dissertation
-   * §6.4). Rejects with `RetryReadError` or `NotLeaderError` if the commit index cannot be confirmed.
+   * §6.4). Rejects with `RetryableReadError` or `NotLeaderError` if the commit index cannot be confirmed.
    */
   readBarrier(group: number): Promise<void> {
     const target = this.#groups.get(group)?.components
-    if (target === undefined) return Promise.reject(new RetryReadError(group, NOT_RUNNING))
-    if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is shutting down'))
+    if (target === undefined) return Promise.reject(new RetryableReadError(group, NOT_RUNNING))
+    if (this.#isClosed) return Promise.reject(new RetryableReadError(group, 'this node is shutting down'))
     const { failure, isSoleVoter } = target.replica
     if (failure !== undefined) return Promise.reject(stoppedGroupReadError(group, failure, isSoleVoter))
     if (target.replica.canSkipReadBarrier) return Promise.resolve()

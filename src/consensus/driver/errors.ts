@@ -60,7 +60,7 @@ export class OutcomeUnknownError extends ServerError {
 }
 
 /** The read could not be confirmed as linearizable. It is safe to retry (AXONIQ-1100). */
-export class RetryReadError extends ServerError {
+export class RetryableReadError extends ServerError {
   constructor(group: number, reason: string) {
     super(
       'AXONIQ-1100',
@@ -71,7 +71,7 @@ export class RetryReadError extends ServerError {
 
 /** Returns the error for a read from a group that has stopped on this node. It is retryable unless this node is the sole voter. */
 export function stoppedGroupReadError(group: number, failure: Error, isSoleVoter: boolean): Error {
-  return isSoleVoter ? failure : new RetryReadError(group, failure.message)
+  return isSoleVoter ? failure : new RetryableReadError(group, failure.message)
 }
 
 /** A membership change or leadership transfer was rejected or has failed. */

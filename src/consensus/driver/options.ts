@@ -6,7 +6,7 @@ import type { TransferLimits } from '../transfer/index.js'
 import { computeTicks, TIMING_DEFAULTS, type Timing } from './timing.js'
 
 /** Abstracts event loop scheduling, so that a simulator can control it. */
-export interface Runtime {
+export interface TaskDeferrer {
   /** Runs `task` in a later iteration of the event loop, after pending socket I/O. */
   defer(task: () => void): void
 }
@@ -63,7 +63,7 @@ export interface ConsensusOptions {
   readonly node: string
   readonly log: LogStorage
   readonly clock: Clock
-  readonly runtime: Runtime
+  readonly runtime: TaskDeferrer
   /** Returns a random number in [0, 1). */
   readonly random: () => number
   readonly logger: Logger

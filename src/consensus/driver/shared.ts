@@ -1,4 +1,4 @@
-import { StateTransfers } from '../transfer/index.js'
+import { TransferManager } from '../transfer/index.js'
 import { EventHub } from './event-hub.js'
 import { BatchWaiters } from './log/batch-waiters.js'
 import { DiskWatchdog } from './log/disk-watchdog.js'
@@ -58,7 +58,7 @@ export function createSharedResources(options: ConsensusOptions) {
     budget: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),
-    transfers: new StateTransfers({ clock, log: logger, limits: options.transfer ?? {} }),
+    transfers: new TransferManager({ clock, log: logger, limits: options.transfer ?? {} }),
     events: new EventHub(options.events),
     metrics
   }

@@ -57,7 +57,7 @@ export const TIMING_DEFAULTS: Timing = {
   purgeFloorMs: 60_000
 }
 
-export interface Ticks {
+export interface TickSettings {
   readonly tickMs: number
   readonly electionTicks: number
   readonly electionTicksMax: number
@@ -69,7 +69,7 @@ const TICK_MS_MIN = 10
 const TICK_MS_MAX = 100
 
 /** Derives the tick length, between 10 and 100 ms, and converts the timeouts to ticks. */
-export function computeTicks({ minElectionMs, maxElectionMs, heartbeatMs }: Timing): Ticks {
+export function computeTicks({ minElectionMs, maxElectionMs, heartbeatMs }: Timing): TickSettings {
   const tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, heartbeatMs, minElectionMs / 5))
   const heartbeatTicks = Math.max(1, Math.floor(heartbeatMs / tickMs))
   const electionTicks = Math.max(heartbeatTicks + 1, Math.ceil(minElectionMs / tickMs))

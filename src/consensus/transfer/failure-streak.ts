@@ -1,4 +1,4 @@
-import { isBusy, type TransferResult } from './state-transfers.js'
+import { isBusyFailure, type TransferResult } from './transfer-manager.js'
 
 /** Consecutive failed state transfers to one peer. */
 export interface FailureStreak {
@@ -21,7 +21,7 @@ export function updateStreak(
   bytes: number
 ): FailureStreak | undefined {
   if (result.ok || (result.reason === 'broken' && bytes >= PROGRESS_BYTES)) return undefined
-  if (isBusy(result)) return streak
+  if (isBusyFailure(result)) return streak
   return {
     count: (streak?.count ?? 0) + 1,
     message: result.message,

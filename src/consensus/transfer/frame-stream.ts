@@ -1,6 +1,6 @@
 import { type Clock, TIMED_OUT, withTimeout } from '../../kernel/index.js'
 import type { PeerStream } from '../ports.js'
-import { decodeBlob, encodeBlob, FrameKind } from './frames.js'
+import { decodeBlob, encodeBlob, TransferFrameKind } from './frames.js'
 import { TransferFailure, withFailureReason } from './transfer-failure.js'
 
 /** Reads and writes frames on a peer stream, with a timeout on every operation. */
@@ -29,7 +29,7 @@ export class FrameStream {
 
   /** Sends the peer the reason why this node is abandoning the transfer. */
   writeRefusal({ message }: TransferFailure): Promise<void> {
-    return this.writeBlob(FrameKind.refused, Buffer.from(message, 'utf8'))
+    return this.writeBlob(TransferFrameKind.refused, Buffer.from(message, 'utf8'))
   }
 
   async read(withinMs = this.stallMs): Promise<Buffer> {

@@ -6,7 +6,7 @@ import { TransferFailure } from './transfer-failure.js'
  * manifest), the `chunk` frames and `end`. The receiver responds with `have`, an `ack` for each chunk, and `installed`. Either side may
  * send `refused` at any time. Large payloads are split across `continuation` frames.
  */
-export const FrameKind = {
+export const TransferFrameKind = {
   begin: 1,
   continuation: 2,
   chunk: 3,
@@ -28,21 +28,21 @@ const FRAGMENT_BYTES = 512 * 1024
 /** Large enough for the manifest of a state with 100,000 segments. */
 const BLOB_BYTES_MAX = 64 * 1024 * 1024
 
-export function encodeNumber(kind: number, number = 0): Buffer {
+export function encodeNumberFrame(kind: number, number = 0): Buffer {
   const frame = Buffer.allocUnsafe(5)
   frame.writeUInt8(kind, 0)
   frame.writeUInt32BE(number, 1)
   return frame
 }
 
-export function decodeNumber(frame: Buffer): number {
+export function decodeFrameNumber(frame: Buffer): number {
   return frame.readUInt32BE(1)
 }
 
 /** Encodes a chunk as `u8 kind, u32 number, u32 CRC-32, bytes`. */
 export function encodeChunkFrame({ number, bytes }: ChunkFrame): Buffer {
   const header = Buffer.allocUnsafe(CHUNK_HEADER_BYTES)
-  header.writeUInt8(FrameKind.chunk, 0)
+  header.writeUInt8(TransferFrameKind.chunk, 0)
   header.writeUInt32BE(number, 1)
   header.writeUInt32BE(crc32(bytes), 5)
   return Buffer.concat([header, bytes])
@@ -51,7 +51,7 @@ export function encodeChunkFrame({ number, bytes }: ChunkFrame): Buffer {
 /** Decodes a chunk frame. Throws `TransferFailure` on a checksum mismatch. */
 export function decodeChunkFrame(frame: Buffer): ChunkFrame {
   const bytes = frame.subarray(CHUNK_HEADER_BYTES)
-  const number = decodeNumber(frame)
+  const number = decodeFrameNumber(frame)
   if (crc32(bytes) === frame.readUInt32BE(5)) return { number, bytes }
   throw new TransferFailure('broken', `Checksum mismatch in chunk ${number} of the state transfer`)
 }
@@ -64,12 +64,15 @@ export function* encodeBlob(kind: number, bytes: Buffer): Iterable<Buffer> {
   header.writeUInt32BE(crc32(bytes), 5)
   yield Buffer.concat([header, bytes.subarray(0, FRAGMENT_BYTES)])
   for (let at = FRAGMENT_BYTES; at < bytes.length; at += FRAGMENT_BYTES)
-    yield Buffer.concat([Buffer.from([FrameKind.continuation]), bytes.subarray(at, at + FRAGMENT_BYTES)])
+    yield Buffer.concat([
+      Buffer.from([TransferFrameKind.continuation]),
+      bytes.subarray(at, at + FRAGMENT_BYTES)
+    ])
 }
 
 /** Reassembles a payload written by `encodeBlob`. Throws `TransferFailure` if it is larger than 64 MiB or its checksum does not match. */
 export async function decodeBlob(first: Buffer, next: () => Promise<Buffer>): Promise<Buffer> {
-  const length = decodeNumber(first)
+  const length = decodeFrameNumber(first)
   if (length > BLOB_BYTES_MAX)
     throw new TransferFailure(
       'broken',
@@ -79,7 +82,7 @@ export async function decodeBlob(first: Buffer, next: () => Promise<Buffer>): Pr
   let bytes = fragments[0]!.length
   while (bytes < length) {
     const frame = await next()
-    if (frame[0] !== FrameKind.continuation) throw unexpectedFrameError(frame)
+    if (frame[0] !== TransferFrameKind.continuation) throw unexpectedFrameError(frame)
     fragments.push(frame.subarray(1))
     bytes += frame.length - 1
   }

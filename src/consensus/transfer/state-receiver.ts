@@ -1,7 +1,13 @@
 import type { GroupPosition, StateSink } from '../ports.js'
 import type { FrameStream } from './frame-stream.js'
-import { decodeChunkFrame, decodeNumber, encodeNumber, FrameKind, unexpectedFrameError } from './frames.js'
-import { asFailure, TransferFailure } from './transfer-failure.js'
+import {
+  decodeChunkFrame,
+  decodeFrameNumber,
+  encodeNumberFrame,
+  TransferFrameKind,
+  unexpectedFrameError
+} from './frames.js'
+import { TransferFailure, toTransferFailure } from './transfer-failure.js'
 
 export interface StateReceiverOptions {
   readonly frames: FrameStream
@@ -26,7 +32,7 @@ export class StateReceiver {
     let isCommitted = false
     try {
       const have = await this.#runLocally(() => sink.begin(manifest))
-      await frames.writeBlob(FrameKind.have, have)
+      await frames.writeBlob(TransferFrameKind.have, have)
       await this.#receiveChunks(sink)
       await this.#runLocally(() => install(() => sink.commit(position), position))
       isCommitted = true
@@ -34,7 +40,7 @@ export class StateReceiver {
       if (!isCommitted) await sink.abort()
     }
     // Ignore a failure here: the state is installed, and the peer will learn that from later Raft messages.
-    await frames.write(encodeNumber(FrameKind.installed)).catch(() => {})
+    await frames.write(encodeNumberFrame(TransferFrameKind.installed)).catch(() => {})
     return position
   }
 
@@ -42,10 +48,10 @@ export class StateReceiver {
     const { frames, onChunk } = this.options
     for (;;) {
       const frame = await frames.read()
-      if (frame[0] === FrameKind.end && decodeNumber(frame) === this.chunks) return
-      if (frame[0] === FrameKind.refused)
+      if (frame[0] === TransferFrameKind.end && decodeFrameNumber(frame) === this.chunks) return
+      if (frame[0] === TransferFrameKind.refused)
         throw new TransferFailure('refused', (await frames.readBlob(frame)).toString('utf8'))
-      if (frame[0] !== FrameKind.chunk) throw unexpectedFrameError(frame)
+      if (frame[0] !== TransferFrameKind.chunk) throw unexpectedFrameError(frame)
       const { number, bytes } = decodeChunkFrame(frame)
       if (number !== this.chunks + 1)
         throw new TransferFailure(
@@ -56,13 +62,13 @@ export class StateReceiver {
       this.chunks = number
       this.bytes += bytes.length
       onChunk(bytes.length)
-      await frames.write(encodeNumber(FrameKind.ack, number))
+      await frames.write(encodeNumberFrame(TransferFrameKind.ack, number))
     }
   }
 
   async #readBlob(): Promise<Buffer> {
     const first = await this.options.frames.read()
-    if (first[0] !== FrameKind.begin) throw unexpectedFrameError(first)
+    if (first[0] !== TransferFrameKind.begin) throw unexpectedFrameError(first)
     return this.options.frames.readBlob(first)
   }
 
@@ -80,7 +86,7 @@ export class StateReceiver {
     try {
       return await task()
     } catch (error) {
-      const failure = asFailure(error, 'failed')
+      const failure = toTransferFailure(error, 'failed')
       await this.options.frames.writeRefusal(failure).catch(() => {})
       throw failure
     }

@@ -1,8 +1,14 @@
 import type { Throttle } from '../../kernel/index.js'
 import type { StateSource } from '../ports.js'
 import type { FrameStream } from './frame-stream.js'
-import { decodeNumber, encodeChunkFrame, encodeNumber, FrameKind, unexpectedFrameError } from './frames.js'
-import { asFailure, TransferFailure, withFailureReason } from './transfer-failure.js'
+import {
+  decodeFrameNumber,
+  encodeChunkFrame,
+  encodeNumberFrame,
+  TransferFrameKind,
+  unexpectedFrameError
+} from './frames.js'
+import { TransferFailure, toTransferFailure, withFailureReason } from './transfer-failure.js'
 
 export interface StateSenderOptions {
   readonly frames: FrameStream
@@ -39,19 +45,21 @@ export class StateSender {
     void this.#listen()
     await this.#sendChunks(have)
     await this.#until(() => this.#acknowledged === this.chunks)
-    await this.#raceFailure(frames.write(encodeNumber(FrameKind.end, this.chunks)))
+    await this.#raceFailure(frames.write(encodeNumberFrame(TransferFrameKind.end, this.chunks)))
     await this.#until(() => this.#installed, installMs)
   }
 
   async #offer(): Promise<Buffer> {
     const { frames, source, installMs } = this.options
     const position = Buffer.from(JSON.stringify(source.position), 'utf8')
-    await frames.writeBlob(FrameKind.begin, position)
-    await frames.writeBlob(FrameKind.begin, source.manifest)
+    await frames.writeBlob(TransferFrameKind.begin, position)
+    await frames.writeBlob(TransferFrameKind.begin, source.manifest)
     // The peer may need time to verify the data that it already has.
     const response = await frames.read(installMs)
-    if (response[0] === FrameKind.have) return frames.readBlob(response)
-    throw response[0] === FrameKind.refused ? await this.#refusal(response) : unexpectedFrameError(response)
+    if (response[0] === TransferFrameKind.have) return frames.readBlob(response)
+    throw response[0] === TransferFrameKind.refused
+      ? await this.#refusal(response)
+      : unexpectedFrameError(response)
   }
 
   async #sendChunks(have: Buffer): Promise<void> {
@@ -85,13 +93,16 @@ export class StateSender {
     try {
       while (!this.#installed) {
         const frame = await frames.read(installMs)
-        if (frame[0] === FrameKind.ack) this.#acknowledge(decodeNumber(frame))
-        else if (frame[0] === FrameKind.installed) this.#installed = true
-        else throw frame[0] === FrameKind.refused ? await this.#refusal(frame) : unexpectedFrameError(frame)
+        if (frame[0] === TransferFrameKind.ack) this.#acknowledge(decodeFrameNumber(frame))
+        else if (frame[0] === TransferFrameKind.installed) this.#installed = true
+        else
+          throw frame[0] === TransferFrameKind.refused
+            ? await this.#refusal(frame)
+            : unexpectedFrameError(frame)
         this.#wake()
       }
     } catch (error) {
-      this.#fail(asFailure(error, 'broken'))
+      this.#fail(toTransferFailure(error, 'broken'))
     }
   }
 

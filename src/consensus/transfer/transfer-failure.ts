@@ -2,7 +2,7 @@ import { reasonOf } from '../../kernel/index.js'
 
 export type FailureReason = 'busy' | 'refused' | 'broken' | 'timeout' | 'failed'
 
-/** A failed state transfer. `StateTransfers` converts it into a `TransferResult`. */
+/** A failed state transfer. `TransferManager` converts it into a `TransferResult`. */
 export class TransferFailure extends Error {
   override readonly name = 'TransferFailure'
 
@@ -21,12 +21,12 @@ export async function withFailureReason<T>(reason: FailureReason, promise: Promi
   try {
     return await promise
   } catch (error) {
-    throw asFailure(error, reason)
+    throw toTransferFailure(error, reason)
   }
 }
 
 /** Wraps an error in a `TransferFailure` with the given reason, unless it already is one. */
-export function asFailure(error: unknown, reason: FailureReason): TransferFailure {
+export function toTransferFailure(error: unknown, reason: FailureReason): TransferFailure {
   if (error instanceof TransferFailure) return error
   return new TransferFailure(reason, reasonOf(error), { cause: error })
 }

@@ -3,7 +3,7 @@ import { MessageType } from '../core/message.js'
 import type { GroupMessage } from '../ports.js'
 import { readColumns } from './heartbeat-columns.js'
 import { readRecord } from './message-record.js'
-import { FRAME_MESSAGES_MAX, Section } from './pack-frames.js'
+import { FRAME_MESSAGES_MAX, FrameSection } from './pack-frames.js'
 
 export interface FrameAssemblerOptions {
   /** Maximum size of a chunked message, in bytes. */
@@ -33,13 +33,13 @@ export class FrameAssembler {
       const section = body.slice(body.u32())
       const countMax = FRAME_MESSAGES_MAX - messages.length
       switch (tag) {
-        case Section.heartbeats:
+        case FrameSection.heartbeats:
           append(messages, readColumns(section, MessageType.heartbeat, countMax))
           break
-        case Section.heartbeatResponses:
+        case FrameSection.heartbeatResponses:
           append(messages, readColumns(section, MessageType.heartbeatResponse, countMax))
           break
-        case Section.records:
+        case FrameSection.records:
           this.#records(section, messages)
           break
         default: // Skip sections added by newer versions.

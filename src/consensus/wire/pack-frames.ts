@@ -5,7 +5,7 @@ import { isColumnarHeartbeat, writeColumns } from './heartbeat-columns.js'
 import { recordBytesMax, writeRecord } from './message-record.js'
 
 /** The section tags of a message frame. Receivers skip unknown sections. */
-export const Section = { heartbeats: 1, heartbeatResponses: 2, records: 3 } as const
+export const FrameSection = { heartbeats: 1, heartbeatResponses: 2, records: 3 } as const
 
 /** Maximum number of messages per frame. Limits how much memory a short frame can make the receiver allocate. */
 export const FRAME_MESSAGES_MAX = 1 << 16
@@ -62,9 +62,10 @@ function packFrame(messages: readonly GroupMessage[]): Buffer {
     bytes += list === others ? recordBytesMax(message) : COLUMN_ROW_BYTES
   }
   const writer = beginFrame(FrameKind.messages, bytes)
-  if (heartbeats.length > 0) section(writer, Section.heartbeats, () => writeColumns(writer, heartbeats))
-  if (responses.length > 0) section(writer, Section.heartbeatResponses, () => writeColumns(writer, responses))
-  if (others.length > 0) section(writer, Section.records, () => writeRecords(writer, others))
+  if (heartbeats.length > 0) section(writer, FrameSection.heartbeats, () => writeColumns(writer, heartbeats))
+  if (responses.length > 0)
+    section(writer, FrameSection.heartbeatResponses, () => writeColumns(writer, responses))
+  if (others.length > 0) section(writer, FrameSection.records, () => writeRecords(writer, others))
   return writer.finish()
 }
 

@@ -2,7 +2,7 @@ import { basename, join, sep } from 'node:path'
 import { type FileSystem, parseSegmentFileName, StorageIoError } from '../../storage/index.js'
 import { PRESERVED_DIRECTORY, PreservedState } from './preserved/preserved-state.js'
 import { LABEL_FILE, type ReplicaLabel, readLabel } from './removal/replica-label.js'
-import { isStagingDirectory, RETURNED_DIRECTORY } from './transfer/segment-install.js'
+import { isStagingDirectory, REUSABLE_DIRECTORY } from './transfer/segment-install.js'
 
 export interface ContextDirectoriesOptions {
   readonly fs: FileSystem
@@ -113,7 +113,7 @@ export class ContextDirectories {
     const isOfReplica = (name: string) =>
       this.#isSegment(name) ||
       isStagingDirectory(name) ||
-      [PRESERVED_DIRECTORY, RETURNED_DIRECTORY].includes(name)
+      [PRESERVED_DIRECTORY, REUSABLE_DIRECTORY].includes(name)
     if (names.some(isOfReplica)) return true
     if (names.length > 0 || this.#isUsed(path)) return false
     return !(await fs.exists(path)) || fs.isDirectory(path)

@@ -9,7 +9,7 @@ import type { AggregateIndex } from './index/aggregate-index.js'
 import { type IndexedSegments, indexTransaction, openIndexedSegments } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
-import { searchToken } from './read/token-search.js'
+import { findTokenAtTime } from './read/token-search.js'
 import { quarantineFiles } from './removal/quarantine.js'
 import { initialKeySpace } from './state/keys.js'
 import { SegmentFlusher } from './state/segment-flusher.js'
@@ -152,7 +152,7 @@ export class ContextState implements StateServices {
 
   tokenAt(instantMs: number): Promise<number> {
     const postdated = this.#opened.flatMap(state => state.firstPostdated?.(instantMs) ?? [])
-    return searchToken(this, instantMs, Math.min(...postdated))
+    return findTokenAtTime(this, instantMs, Math.min(...postdated))
   }
 
   /** See `FeatureState.isRewritingSegments`. */

@@ -8,7 +8,7 @@ import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { ApiServices } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
-import { EventTracker, type TrackerSink } from './read/event-tracker.js'
+import { EventTracker, type EventTrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
 import { awaitCatchUpBeforeStreaming } from './read/stream-start.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './read/time-slicer.js'
@@ -120,7 +120,7 @@ export class ContextStore implements ApiServices {
   }
 
   /** Opens an event stream at `fromToken`, inclusive, or at the first stored event if that is later (EventStore.ListEvents). */
-  track(fromToken: number, sink: TrackerSink): EventTracker {
+  track(fromToken: number, sink: EventTrackerSink): EventTracker {
     const source = {
       nextToken: () => this.state.segments.nextToken,
       cursor: (from: number) => this.state.segments.cursor(from),
@@ -128,7 +128,7 @@ export class ContextStore implements ApiServices {
       clock: this.options.clock
     }
     const start = Math.max(fromToken, this.state.segments.firstToken)
-    const toCaller: TrackerSink = {
+    const toCaller: EventTrackerSink = {
       ...sink,
       end: error => sink.end(error === undefined ? undefined : this.#readFailed(error))
     }

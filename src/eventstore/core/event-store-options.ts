@@ -4,7 +4,7 @@ import type { FileSystem, KeyValueStore, OffloadedReader, ReadCache } from '../.
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
 import type { Sequencer } from './ports.js'
-import type { TrackerOptions } from './read/event-tracker.js'
+import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
 import type { StateSchema } from './state-schema.js'
 
@@ -23,14 +23,14 @@ export interface CoreOptions {
   /** The apply loop waits for the disk when more than this many applied bytes have not been written yet. */
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
-  readonly tracker: TrackerOptions
+  readonly tracker: EventTrackerOptions
   /** Length of the window for latency metrics (axoniq.axonserver.metrics-interval). */
   readonly metricsWindowMs?: number
   readonly checkpointIntervalMs: number
   readonly replayBytesMax: number
   readonly freeBytesMin: number
   /** Directories whose free space is monitored in addition to `directory`. */
-  readonly otherDirectories: SharedDirectories
+  readonly otherDirectories: StorageDirectories
   /** Absolute paths of files and directories that the server uses, or may later use, for other purposes. */
   readonly usedPaths?: readonly string[]
   /** Whether to adopt event files that are unknown to both the state store and the journal (myelin.event.take-over-unknown). */
@@ -48,7 +48,7 @@ export interface ScrubOptions {
 }
 
 /** The directories of the state store and the journal. */
-export interface SharedDirectories {
+export interface StorageDirectories {
   readonly state?: string
   readonly journal?: string
 }

@@ -29,7 +29,7 @@ import type { FeatureSet } from './feature-set.js'
 import { IndexMemory } from './index/index-memory.js'
 import { IntegrityManager } from './integrity/integrity-manager.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
-import { ReturnedSegments } from './preserved/returned-segments.js'
+import { ReusableSegments } from './preserved/reusable-segments.js'
 import { TailNotifier } from './read/tail-notifier.js'
 import {
   adoptOrphanedDirectory,
@@ -40,8 +40,8 @@ import { checkLogIdentity } from './recovery/log-identity.js'
 import { ContextRemoval } from './removal/context-removal.js'
 import { Quarantine, quarantineFiles } from './removal/quarantine.js'
 import { QuarantineReader } from './removal/quarantined-events.js'
+import { ReplicaEraser } from './removal/replica-eraser.js'
 import { ReplicaFiles } from './removal/replica-files.js'
-import { ResidueEraser } from './removal/residue-eraser.js'
 import { SpareSegments } from './removal/spare-segments.js'
 import { RunningContext } from './running-context.js'
 import { initialKeySpace, KeyKind } from './state/keys.js'
@@ -68,7 +68,7 @@ export class EventStore {
   /** Manages the files of replicas that are not running. */
   readonly files: ReplicaFiles
   readonly removal: ContextRemoval
-  readonly erasure: ResidueEraser
+  readonly erasure: ReplicaEraser
   readonly unavailable: UnavailableContexts
   /** While this is set, all contexts reject writes and give this value as the reason. */
   writesSuspended: string | undefined
@@ -121,7 +121,7 @@ export class EventStore {
       open: () => this.#serving.map(({ files }) => files),
       spare: this.spare
     })
-    this.erasure = new ResidueEraser({ ...deps, checkpointer, isCopying: () => this.#isCopying })
+    this.erasure = new ReplicaEraser({ ...deps, checkpointer, isCopying: () => this.#isCopying })
     this.removal = new ContextRemoval({
       core: deps,
       checkpointer,
@@ -200,7 +200,7 @@ export class EventStore {
    */
   async createContext(definition: ContextDefinition): Promise<void> {
     const replica = await this.files.locate(definition)
-    await new ReturnedSegments(replica).moveEventFiles()
+    await new ReusableSegments(replica).moveEventFiles()
     if (definition.membership?.members.length === 0)
       await quarantineFiles(replica, 'unclaimed', await this.quarantine.eventFiles(replica.directory))
     await this.openContext(definition)

@@ -65,7 +65,7 @@ export interface Feature<
    * Starts recovering entries that the log has lost, or resolves with undefined if there is nothing to recover. A feature needs this only
    * if its entries have other effects besides storing events.
    */
-  recover?(lost: LostEntries, saved: Saved): Promise<FeatureRecovery<Saved> | undefined>
+  recover?(lost: RecoveryInput, saved: Saved): Promise<FeatureRecovery<Saved> | undefined>
   /** Builds a plain append entry for a lost transaction that no feature claims during recovery. One feature must implement this. */
   restoreTransaction?(record: TransactionRecord): RestoredEntry
 }
@@ -200,7 +200,7 @@ export interface AppendResult {
 }
 
 /** The input for recovering lost log entries from the events that they left in the event files (docs/reference/start-up-checks.md). */
-export interface LostEntries {
+export interface RecoveryInput {
   readonly keySpace: number
   /** The keys as of the checkpoint. Changes are persisted only after `FeatureRecovery.finish`. */
   readonly overlay: StateOverlay

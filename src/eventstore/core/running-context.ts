@@ -17,7 +17,7 @@ import type { FeatureSet } from './feature-set.js'
 import type { IntegrityManager } from './integrity/integrity-manager.js'
 import { OpenReplicaFiles } from './integrity/open-replica-files.js'
 import { PreservedState } from './preserved/preserved-state.js'
-import { ReturnedSegments } from './preserved/returned-segments.js'
+import { ReusableSegments } from './preserved/reusable-segments.js'
 import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
 import { alternateKeySpace } from './state/keys.js'
 import type { ContextCheckpoint } from './state-schema.js'
@@ -84,7 +84,7 @@ export class RunningContext implements StateMachine {
     try {
       if (resumed !== undefined) await checkpointer.put(definition.group, resumed)
       if (hasOtherFiles) await new PreservedState(config).remove()
-      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(config).release()
+      if (hasOtherFiles && state.segments.nextToken > 0) await new ReusableSegments(config).release()
       context.#purge(alternateKeySpace(state.keySpace))
       const position = checkpoint?.position ?? (await persistMembership(options, state))
       await config.sequencer.start(definition.group, context, position)
@@ -268,7 +268,7 @@ export class RunningContext implements StateMachine {
   async #swapState(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
     await old.close()
     await finishInstall(old.options, checkpoint)
-    await new ReturnedSegments(old.options).release()
+    await new ReusableSegments(old.options).release()
     return ContextState.open(old.options, old.features, checkpoint)
   }
 

@@ -1,15 +1,18 @@
 import type { Findings } from '../plugin.js'
-import { type ConfigurationResult, type LoadOptions, readConfiguration } from './configuration.js'
+import { type ConfigLoadOptions, readConfiguration, type UncheckedConfiguration } from './configuration.js'
 import { ConfigurationError } from './configuration-error.js'
 
-export interface CheckResult {
+export interface ConfigCheckOutput {
   readonly text: string
   /** 1 if there are any errors or warnings, otherwise 0. */
   readonly exitCode: number
 }
 
 /** Reads the configuration as startup would, and reports its values and problems for `myelin config check [FILE]`. */
-export function checkConfiguration(options: LoadOptions, findings: Findings = NO_FINDINGS): CheckResult {
+export function checkConfiguration(
+  options: ConfigLoadOptions,
+  findings: Findings = NO_FINDINGS
+): ConfigCheckOutput {
   try {
     return describe(readConfiguration(options), findings)
   } catch (error) {
@@ -20,7 +23,7 @@ export function checkConfiguration(options: LoadOptions, findings: Findings = NO
 
 const NO_FINDINGS: Findings = { problems: [], warnings: [], notes: [] }
 
-function describe(reading: ConfigurationResult, found: Findings): CheckResult {
+function describe(reading: UncheckedConfiguration, found: Findings): ConfigCheckOutput {
   const problems = [...reading.problems, ...reading.refusals, ...reading.exposures, ...found.problems]
   const warnings = [
     ...reading.warnings.filter(warning => !reading.exposures.includes(warning)),

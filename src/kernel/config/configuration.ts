@@ -7,14 +7,14 @@ import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
 import { type ResolvedValues, resolveValues } from './resolved-values.js'
-import { validate } from './schema.js'
+import { validateProperties } from './schema.js'
 import { reviewSecurity, type SecurityReview } from './security/review.js'
 import { SettingsView } from './settings-view.js'
 import { type ConfigurationInputs, readConfigurationSources } from './sources/gather.js'
 import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 import { findUnknownKeys } from './unknown-keys.js'
 
-export interface LoadOptions extends ConfigurationInputs {
+export interface ConfigLoadOptions extends ConfigurationInputs {
   /** Properties declared by third-party plugins. `collectDeclarations` checks that their names are unique. */
   readonly declarations?: readonly PropertyDeclaration[]
 }
@@ -30,7 +30,7 @@ export interface Configuration extends ConfigurationReport {
 }
 
 /** A configuration together with any errors found while reading it. */
-export interface ConfigurationResult extends Configuration {
+export interface UncheckedConfiguration extends Configuration {
   readonly problems: readonly string[]
   /** One error for each security setting that is set but would be ignored. These prevent startup, unless a plugin declares the setting. */
   readonly refusals: readonly string[]
@@ -39,12 +39,12 @@ export interface ConfigurationResult extends Configuration {
 }
 
 /** Reads and validates the configuration. Throws a `ConfigurationError` if it is invalid. */
-export function loadConfiguration(options: LoadOptions): Configuration {
+export function loadConfiguration(options: ConfigLoadOptions): Configuration {
   return requireValidConfiguration(readConfiguration(options))
 }
 
 /** Throws a `ConfigurationError` if the configuration has errors. If `myelin.config.strict` is enabled, warnings count as errors. */
-export function requireValidConfiguration(reading: ConfigurationResult): Configuration {
+export function requireValidConfiguration(reading: UncheckedConfiguration): Configuration {
   const errors = [...reading.problems, ...reading.refusals]
   const strict = errors.length === 0 && reading.settings.boolean('myelin.config.strict')
   const problems = strict ? reading.warnings : errors
@@ -72,7 +72,7 @@ export function createSettings(
 }
 
 /** Like `loadConfiguration`, but returns invalid values as `problems` instead of throwing. */
-export function readConfiguration(options: LoadOptions): ConfigurationResult {
+export function readConfiguration(options: ConfigLoadOptions): UncheckedConfiguration {
   const index = indexWith(options.declarations ?? [])
   const sources = readConfigurationSources(options, index)
   return interpret(sources, index, options.env, options.cwd)
@@ -85,9 +85,9 @@ function interpret(
   index: PropertyIndex,
   env: NodeJS.ProcessEnv,
   cwd: string
-): ConfigurationResult {
+): UncheckedConfiguration {
   const resolved = resolveValues(sources, index, env)
-  const validation = validate(index.properties, resolved.set.values())
+  const validation = validateProperties(index.properties, resolved.set.values())
   const unknown = findUnknownKeys(sources, index)
   const { values } = validation
   const settings = new SettingsView({ index, values, set: resolved.set, cwd })

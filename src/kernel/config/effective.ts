@@ -1,5 +1,5 @@
 import { token } from '../token.js'
-import { mapPrefix, type Property } from './property.js'
+import { mapPropertyPrefix, type Property } from './property.js'
 import type { ResolvedProperty } from './resolved-values.js'
 
 export interface EffectiveProperty {
@@ -18,7 +18,7 @@ export interface ConfigurationReport {
 
 export const ConfigurationReport = token<ConfigurationReport>('kernel/ConfigurationReport@1')
 
-export const MASK = '******'
+export const SECRET_MASK = '******'
 
 export function effectiveProperties(
   properties: readonly Property[],
@@ -26,10 +26,10 @@ export function effectiveProperties(
 ): EffectiveProperty[] {
   const result: EffectiveProperty[] = []
   for (const { match, text, where, secret } of set.values())
-    result.push({ name: match.name, value: secret ? MASK : withoutPassword(text), source: where })
+    result.push({ name: match.name, value: secret ? SECRET_MASK : withoutPassword(text), source: where })
   const names = new Set(result.map(({ name }) => name))
   for (const property of properties) {
-    if (mapPrefix(property.name) === undefined && !names.has(property.name)) {
+    if (mapPropertyPrefix(property.name) === undefined && !names.has(property.name)) {
       result.push({ name: property.name, value: defaultOf(property, result), source: 'default' })
     }
   }
@@ -39,12 +39,12 @@ export function effectiveProperties(
 function defaultOf(property: Property, set: readonly EffectiveProperty[]): string | undefined {
   if (property.defaultText !== undefined) return undefined
   if (property.default !== null)
-    return property.sensitive && property.default !== '' ? MASK : property.default
+    return property.sensitive && property.default !== '' ? SECRET_MASK : property.default
   if (property.inherits === undefined) return undefined
   return set.find(({ name }) => name === property.inherits)?.value
 }
 
 /** Masks the password in URLs of the form `scheme://user:password@host`. */
 function withoutPassword(text: string): string {
-  return text.replace(/(:\/\/[^/@\s:]*:)[^/\s]*@/g, `$1${MASK}@`)
+  return text.replace(/(:\/\/[^/@\s:]*:)[^/\s]*@/g, `$1${SECRET_MASK}@`)
 }

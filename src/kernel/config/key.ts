@@ -4,12 +4,12 @@ export function normalizeKey(key: string): string {
 }
 
 /** Normalizes an environment variable name for comparison. Like `normalizeKey`, but also removes dots. */
-export function normalizeEnvironmentName(name: string): string {
+export function normalizeEnvVarName(name: string): string {
   return normalizeKey(name).replaceAll('.', '')
 }
 
 /** Returns the documented environment variable for a property: uppercase, with underscores for dots and dashes. */
-export function environmentName(name: string): string {
+export function toEnvVarName(name: string): string {
   return name.replace(/[.-]/g, '_').toUpperCase()
 }
 

@@ -1,6 +1,6 @@
 import { ADDRESS_FORMATS, parseAddress } from '../address.js'
 import type { PropertyIndex } from './property-index.js'
-import { describeValue, type ResolvedProperty } from './resolved-values.js'
+import { describeProperty, type ResolvedProperty } from './resolved-values.js'
 
 /** The value of this property is free text, so it may legitimately mention another property. */
 const DESCRIPTION = 'info.app.description'
@@ -20,7 +20,7 @@ export function* findMalformedValues(
     if (embedded !== undefined) {
       yield `The value of ${match.name} (${where}) contains the property ${embedded}. Put each property on its own line.`
     } else if (match.name === FIRST_NODE && text !== '' && parseAddress(text) === undefined) {
-      yield `${describeValue(property)}; expected ${ADDRESS_FORMATS}.`
+      yield `${describeProperty(property)}; expected ${ADDRESS_FORMATS}.`
     }
   }
 }
@@ -50,6 +50,6 @@ export function* findUnescapedWindowsPaths(set: Iterable<ResolvedProperty>): Gen
     const { type, noEffect } = property.match.property
     if (type !== 'path' || noEffect !== undefined) continue
     if (CONTROL_CHARACTER.test(property.text) || DRIVE_WITHOUT_SEPARATOR.test(property.text))
-      yield `${describeValue(property)}, which is probably not the intended path. Use / instead of \\ in paths.`
+      yield `${describeProperty(property)}, which is probably not the intended path. Use / instead of \\ in paths.`
   }
 }

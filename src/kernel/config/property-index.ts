@@ -1,5 +1,5 @@
-import { normalizeEnvironmentName, normalizeKey, splitKey, withoutBrackets } from './key.js'
-import { mapPrefix, type Property } from './property.js'
+import { normalizeEnvVarName, normalizeKey, splitKey, withoutBrackets } from './key.js'
+import { mapPropertyPrefix, type Property } from './property.js'
 
 /** The property that a key refers to. */
 export interface PropertyMatch {
@@ -55,29 +55,28 @@ export class PropertyIndex {
 
   findEnvironment(variable: string): PropertyMatch | undefined {
     if (variable.includes('.')) return this.find(variable)
-    const plain = this.#environmentPlain.get(normalizeEnvironmentName(variable))
+    const plain = this.#environmentPlain.get(normalizeEnvVarName(variable))
     if (plain !== undefined) return plainMatch(plain)
     const indexed = /^(.+?)_(\d+)_?$/.exec(variable)
-    const listed =
-      indexed === null ? undefined : this.#environmentPlain.get(normalizeEnvironmentName(indexed[1]!))
+    const listed = indexed === null ? undefined : this.#environmentPlain.get(normalizeEnvVarName(indexed[1]!))
     if (listed !== undefined) return plainMatch(listed, Number(indexed![2]))
     return this.#findInEnvironmentMaps(variable)
   }
 
   #add(property: Property): void {
-    const prefix = mapPrefix(property.name)
+    const prefix = mapPropertyPrefix(property.name)
     this.#byName.set(property.name, property)
     if (prefix === undefined) {
       for (const name of [property.name, ...(property.aliases ?? [])]) {
         const plain = { property, viaAlias: name !== property.name }
         this.#plain.set(normalizeKey(name), plain)
-        this.#environmentPlain.set(normalizeEnvironmentName(name), plain)
+        this.#environmentPlain.set(normalizeEnvVarName(name), plain)
       }
     } else {
       const suffix = property.name.slice(property.name.indexOf('>') + 2)
       const map = { property, prefix, suffix }
       append(this.#maps, normalizeKey(prefix), map)
-      append(this.#environmentMaps, normalizeEnvironmentName(prefix), map)
+      append(this.#environmentMaps, normalizeEnvVarName(prefix), map)
     }
   }
 
@@ -101,7 +100,7 @@ export class PropertyIndex {
 
   #findInEnvironmentMaps(variable: string): PropertyMatch | undefined {
     for (let end = variable.lastIndexOf('_'); end > 0; end = variable.lastIndexOf('_', end - 1)) {
-      const maps = this.#environmentMaps.get(normalizeEnvironmentName(variable.slice(0, end)))
+      const maps = this.#environmentMaps.get(normalizeEnvVarName(variable.slice(0, end)))
       if (maps === undefined) continue
       const rest = variable.slice(end + 1).toLowerCase()
       for (const map of maps) {
@@ -110,8 +109,7 @@ export class PropertyIndex {
           continue
         }
         const [key = '', ...tail] = rest.split('_')
-        if (normalizeEnvironmentName(tail.join('')) === normalizeEnvironmentName(map.suffix))
-          return mapMatch(map, key)
+        if (normalizeEnvVarName(tail.join('')) === normalizeEnvVarName(map.suffix)) return mapMatch(map, key)
       }
     }
     return undefined
@@ -129,7 +127,7 @@ function plainMatch({ property, viaAlias }: Plain, index?: number): PropertyMatc
 function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): PropertyMatch {
   const mapKey = suffix === '' ? key : `${key}.${suffix}`
   // Environment variables do not preserve dots, dashes or case, so map keys are compared without them.
-  const id = `${property.name} ${normalizeEnvironmentName(key)}`
+  const id = `${property.name} ${normalizeEnvVarName(key)}`
   return {
     property,
     name: `${prefix}.${mapKey}`,

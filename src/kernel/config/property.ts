@@ -2,7 +2,7 @@
 export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
 
 /** All property types, including those that only built-in properties use. */
-export type ValueType = PropertyType | 'switch' | 'choice' | 'durationList'
+export type InternalPropertyType = PropertyType | 'switch' | 'choice' | 'durationList'
 
 export type DurationUnit = 'ms' | 's' | 'h'
 
@@ -11,7 +11,7 @@ export interface Property<Name extends string = string> {
   /** The canonical kebab-case name. In a map property, `<...>` matches one dot-separated element, or several if it is the last element. */
   readonly name: Name
   readonly group: string
-  readonly type: ValueType
+  readonly type: InternalPropertyType
   /** The default as it would be written in a file, or null if there is none. */
   readonly default: string | null
   readonly doc: string
@@ -33,17 +33,17 @@ export interface Property<Name extends string = string> {
 }
 
 export type PropertyOptions = Omit<Partial<Property>, 'name' | 'type' | 'default' | 'doc'>
-export type PropertyRow<Name extends string> = Omit<Property<Name>, 'group'>
+export type UngroupedProperty<Name extends string> = Omit<Property<Name>, 'group'>
 type Default = string | number | boolean | null
 
 const row =
-  (type: ValueType) =>
+  (type: InternalPropertyType) =>
   <Name extends string>(
     name: Name,
     defaultValue: Default,
     doc: string,
     options: PropertyOptions = {}
-  ): PropertyRow<NoInfer<Name>> => ({
+  ): UngroupedProperty<NoInfer<Name>> => ({
     name,
     type,
     default: defaultValue === null ? null : String(defaultValue),
@@ -70,20 +70,20 @@ export const choice = <Name extends string>(
   defaultValue: string | null,
   doc: string,
   options: PropertyOptions = {}
-): PropertyRow<NoInfer<Name>> => ({ ...row('choice')(name, defaultValue, doc, options), choices })
+): UngroupedProperty<NoInfer<Name>> => ({ ...row('choice')(name, defaultValue, doc, options), choices })
 
 type Completed<Prefix extends string, Name extends string> = Name extends `.${string}`
   ? `${Prefix}${Name}`
   : Name
 
 /** Assigns properties to a section of the reference, and prepends `prefix` to names that start with a dot. */
-export function group<Prefix extends string, R extends PropertyRow<string>>(
+export function group<Prefix extends string, R extends UngroupedProperty<string>>(
   name: string,
   prefix: Prefix,
   rows: readonly R[]
 ): readonly Property<Completed<Prefix, R['name']>>[] {
   const complete = (written: string) => (written.startsWith('.') ? prefix + written : written)
-  return rows.map(({ name: short, aliases, inherits, ...rest }: PropertyRow<string>) => ({
+  return rows.map(({ name: short, aliases, inherits, ...rest }: UngroupedProperty<string>) => ({
     ...rest,
     name: complete(short) as Completed<Prefix, R['name']>,
     group: name,
@@ -93,7 +93,7 @@ export function group<Prefix extends string, R extends PropertyRow<string>>(
 }
 
 /** Returns the prefix of a map property (the text before `.<...>`), or undefined for any other property. */
-export function mapPrefix(name: string): string | undefined {
+export function mapPropertyPrefix(name: string): string | undefined {
   const start = name.indexOf('.<')
   return start < 0 ? undefined : name.slice(0, start)
 }

@@ -13,7 +13,7 @@ import type { ConfigurationSource, MatchedEntry, RawEntry } from './sources/sour
 export interface ResolvedProperty extends MatchedEntry, PlaceholderValue {}
 
 /** Returns `name is "value" (source)`, the start of a message about a property. A secret value is hidden. */
-export function describeValue({ match, text, where, secret }: ResolvedProperty): string {
+export function describeProperty({ match, text, where, secret }: ResolvedProperty): string {
   return `${match.name} is ${secret ? 'a hidden value' : JSON.stringify(text)} (${where})`
 }
 

@@ -1,7 +1,7 @@
 import convict from 'convict'
 import { type PropertyValue, valueFormat } from './formats.js'
-import { mapPrefix, type Property } from './property.js'
-import { describeValue, type ResolvedProperty } from './resolved-values.js'
+import { mapPropertyPrefix, type Property } from './property.js'
+import { describeProperty, type ResolvedProperty } from './resolved-values.js'
 
 export interface ValidationResult {
   /** The values of all properties and map entries, by canonical name. Null if a property is unset and has no default. */
@@ -10,11 +10,14 @@ export interface ValidationResult {
 }
 
 /** Parses and validates the values with convict. The schema keys use `/` instead of `.`, because convict treats dots as nesting. */
-export function validate(properties: readonly Property[], set: Iterable<ResolvedProperty>): ValidationResult {
+export function validateProperties(
+  properties: readonly Property[],
+  set: Iterable<ResolvedProperty>
+): ValidationResult {
   const entries = [...set]
   const schema: Record<string, convict.SchemaObj<PropertyValue | null>> = {}
   for (const property of properties) {
-    if (mapPrefix(property.name) === undefined) schema[schemaKey(property.name)] = schemaOf(property)
+    if (mapPropertyPrefix(property.name) === undefined) schema[schemaKey(property.name)] = schemaOf(property)
   }
   const loaded: Record<string, string | readonly string[]> = {}
   for (const { match, value } of entries) {
@@ -76,7 +79,7 @@ function explain(entries: readonly ResolvedProperty[], error: unknown): string[]
   for (const entry of entries) {
     const format = valueFormat(entry.match.property)
     if (!format.accepts(format.parse(entry.text)))
-      problems.push(`${describeValue(entry)}; expected ${format.expected}.`)
+      problems.push(`${describeProperty(entry)}; expected ${format.expected}.`)
   }
   if (problems.length === 0) throw error
   return problems

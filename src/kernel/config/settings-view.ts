@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import type { Settings } from '../settings.js'
 import type { PropertyValue } from './formats.js'
-import { mapPrefix, type Property, type ValueType } from './property.js'
+import { type InternalPropertyType, mapPropertyPrefix, type Property } from './property.js'
 import type { PropertyIndex } from './property-index.js'
 import type { ResolvedProperty } from './resolved-values.js'
 
@@ -19,7 +19,7 @@ export class SettingsView implements Settings {
 
   constructor(private readonly contents: SettingsContents) {
     for (const { name } of contents.index.properties) {
-      const prefix = mapPrefix(name)
+      const prefix = mapPropertyPrefix(name)
       if (prefix !== undefined) this.#maps.set(prefix, new Map())
     }
     for (const { match, value } of contents.set.values()) {
@@ -27,7 +27,7 @@ export class SettingsView implements Settings {
       if (mapKey === undefined) continue
       const text = String(contents.values.get(name) ?? value)
       this.#maps
-        .get(mapPrefix(property.name)!)!
+        .get(mapPropertyPrefix(property.name)!)!
         .set(mapKey, property.type === 'path' ? this.#absolute(text) : text)
     }
   }
@@ -66,7 +66,7 @@ export class SettingsView implements Settings {
     const named = this.contents.index.properties
       .filter(({ type }) => type === 'path')
       .flatMap(({ name }) => {
-        const prefix = mapPrefix(name)
+        const prefix = mapPropertyPrefix(name)
         return prefix === undefined ? (this.string(name) ?? []) : [...this.map(prefix).values()]
       })
     return [this.#absolute('config'), ...named]
@@ -76,7 +76,7 @@ export class SettingsView implements Settings {
     return this.contents.set.has(this.#property(name).name)
   }
 
-  #read(name: string, types: readonly ValueType[]): PropertyValue | undefined {
+  #read(name: string, types: readonly InternalPropertyType[]): PropertyValue | undefined {
     const property = this.#property(name)
     if (!types.includes(property.type))
       throw new Error(`${name} is of type ${property.type}; use the matching getter`)

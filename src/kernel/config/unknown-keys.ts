@@ -1,4 +1,4 @@
-import { mapPrefix } from './property.js'
+import { mapPropertyPrefix } from './property.js'
 import type { PropertyIndex } from './property-index.js'
 import type { ConfigurationSource, RawEntry } from './sources/source.js'
 import { suggestName } from './suggestion.js'
@@ -30,7 +30,7 @@ function describe({ key, where }: RawEntry, index: PropertyIndex | undefined): s
 
 function* names(index: PropertyIndex): Iterable<string> {
   for (const { name, aliases = [] } of index.properties) {
-    if (mapPrefix(name) === undefined) yield name
+    if (mapPropertyPrefix(name) === undefined) yield name
     yield* aliases
   }
 }

@@ -4,7 +4,7 @@ import type { Product } from '../product.js'
 import { importPlugin } from './import-plugin.js'
 import { type LocatedPlugin, locatePlugin, type PluginSearchPaths } from './locate-plugin.js'
 import { checkManifest } from './manifest-check.js'
-import { checkPeerDependencies, checkVersion } from './peer-check.js'
+import { checkMyelinVersion, checkPeerDependencies } from './peer-check.js'
 
 /** A plugin that has been imported and whose manifest is valid. */
 export interface LoadedPlugin {
@@ -43,7 +43,7 @@ async function loadPlugin(item: LocatedPlugin | Plugin, product: Product): Promi
     ? item
     : { specifier: item.name, file: EMBEDDED_ORIGIN, origin: EMBEDDED_ORIGIN }
   const plugin = checkManifest(isLocated(item) ? await importPlugin(item) : item, location)
-  checkVersion(plugin.name, plugin.kernel, product.version)
+  checkMyelinVersion(plugin.name, plugin.kernel, product.version)
   return { plugin, origin: location.origin }
 }
 

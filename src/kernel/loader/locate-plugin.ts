@@ -1,7 +1,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { KernelError } from '../kernel-error.js'
-import { readPackageFile } from './package-file.js'
+import { readPluginPackageJson } from './package-file.js'
 
 /** A plugin that was found but not yet loaded. */
 export interface LocatedPlugin {
@@ -68,7 +68,7 @@ function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPa
 }
 
 function inDirectory(specifier: string, directory: string): LocatedPlugin {
-  const { entry } = readPackageFile(directory, specifier)
+  const { entry } = readPluginPackageJson(directory, specifier)
   const names =
     entry === undefined
       ? ['index.js', 'index.mjs', 'index.cjs']

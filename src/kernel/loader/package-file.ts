@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { KernelError, reasonOf } from '../kernel-error.js'
 
 /** The fields of a plugin's `package.json` that the loader uses. */
-export interface PackageFile {
+export interface PluginPackageJson {
   /** The plugin's entry file, relative to its directory. */
   readonly entry: string | undefined
   /** The file that implements each CLI command, relative to the plugin's directory. */
@@ -11,7 +11,7 @@ export interface PackageFile {
   readonly peers: ReadonlyMap<string, string>
 }
 
-const WITHOUT_PACKAGE: PackageFile = { entry: undefined, commands: new Map(), peers: new Map() }
+const WITHOUT_PACKAGE: PluginPackageJson = { entry: undefined, commands: new Map(), peers: new Map() }
 
 interface PackageJson {
   readonly main?: unknown
@@ -21,7 +21,7 @@ interface PackageJson {
 }
 
 /** Reads a plugin's `package.json`. The file is optional: a directory with only an `index.js` is also a valid plugin. */
-export function readPackageFile(directory: string, plugin: string): PackageFile {
+export function readPluginPackageJson(directory: string, plugin: string): PluginPackageJson {
   const file = join(directory, 'package.json')
   if (!existsSync(file)) return WITHOUT_PACKAGE
   try {
@@ -40,7 +40,7 @@ function interpret({
   myelin,
   peerDependencies = {},
   peerDependenciesMeta = {}
-}: PackageJson): PackageFile {
+}: PackageJson): PluginPackageJson {
   const peers = Object.entries(peerDependencies).filter(
     ([name]) => peerDependenciesMeta[name]?.optional !== true
   )

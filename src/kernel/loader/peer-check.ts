@@ -6,14 +6,14 @@ import { KernelError } from '../kernel-error.js'
 import type { Product } from '../product.js'
 import type { LocatedPlugin } from './locate-plugin.js'
 import { installMyelinResolveHook, MYELIN_PACKAGE_NAME } from './myelin-package.js'
-import { readPackageFile } from './package-file.js'
+import { readPluginPackageJson } from './package-file.js'
 
 /** Checks a plugin's `peerDependencies` before any of its code runs. */
 export function checkPeerDependencies(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
-  const { peers } = readPackageFile(located.directory, located.specifier)
+  const { peers } = readPluginPackageJson(located.directory, located.specifier)
   for (const [peer, range] of peers) {
-    if (peer === MYELIN_PACKAGE_NAME) checkVersion(located.specifier, range, product.version)
+    if (peer === MYELIN_PACKAGE_NAME) checkMyelinVersion(located.specifier, range, product.version)
     else if (!canFind(peer, located.file)) {
       throw new KernelError('KERNEL_PLUGIN_PEER_MISSING', {
         plugin: located.specifier,
@@ -26,7 +26,7 @@ export function checkPeerDependencies(located: LocatedPlugin, product: Product):
 }
 
 /** Throws unless `version` is in `range`. A prerelease suffix is ignored: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */
-export function checkVersion(plugin: string, range: string, version: string): void {
+export function checkMyelinVersion(plugin: string, range: string, version: string): void {
   if (satisfies(version.replace(/[-+].*/, ''), range)) return
   throw new KernelError('KERNEL_PLUGIN_VERSION', { plugin, range, version })
 }

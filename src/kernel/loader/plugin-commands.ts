@@ -3,13 +3,13 @@ import { pathToFileURL } from 'node:url'
 import { type ProcessInputs, readInitialConfiguration } from '../configure.js'
 import { readProduct } from '../product.js'
 import { locatePlugin } from './locate-plugin.js'
-import { readPackageFile } from './package-file.js'
+import { readPluginPackageJson } from './package-file.js'
 import { checkPeerDependencies } from './peer-check.js'
 import { readPluginList } from './plugin-list.js'
 import { pluginSearchPaths } from './select-plugins.js'
 
 /** An entry of `myelin.commands` in a plugin's `package.json`. */
-export interface CommandFile {
+export interface PluginCommandEntry {
   readonly name: string
   /** The entry in `myelin.plugins`. */
   readonly plugin: string
@@ -18,14 +18,14 @@ export interface CommandFile {
 }
 
 /** Lists the CLI commands declared by the packages and directories in `myelin.plugins`, without running any plugin code. */
-export function findCommandFiles(inputs: ProcessInputs): CommandFile[] {
+export function findPluginCommands(inputs: ProcessInputs): PluginCommandEntry[] {
   const { settings } = readInitialConfiguration(inputs)
   const searchPaths = pluginSearchPaths(settings, inputs.cwd)
   return readPluginList(settings.list('myelin.plugins')).entries.flatMap(plugin => {
     const located = locatePlugin(plugin, searchPaths)
     // A package.json next to a single-file plugin belongs to some other project.
     if (located.origin !== located.directory) return []
-    return [...readPackageFile(located.directory, plugin).commands].map(([name, file]) => ({
+    return [...readPluginPackageJson(located.directory, plugin).commands].map(([name, file]) => ({
       name,
       plugin,
       async load() {

@@ -27,7 +27,7 @@ export interface PluginSelection {
   readonly infos: readonly PluginInfo[]
 }
 
-export interface SelectionOptions {
+export interface SelectPluginsOptions {
   readonly cwd: string
   readonly product: Product
   /** Overrides `myelin.plugins`. */
@@ -41,7 +41,10 @@ const KERNEL_SERVICES = [Settings, ConfigurationReport, Logger, LoggerControl, C
 const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta.url))
 
 /** Loads the configured plugins, selects a provider for each service, and determines the startup order. */
-export async function selectPlugins(settings: Settings, options: SelectionOptions): Promise<PluginSelection> {
+export async function selectPlugins(
+  settings: Settings,
+  options: SelectPluginsOptions
+): Promise<PluginSelection> {
   const searchPaths = pluginSearchPaths(settings, options.cwd)
   const { entries, advice } = options.plugins
     ? { entries: options.plugins }

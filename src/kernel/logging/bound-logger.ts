@@ -1,7 +1,7 @@
 import type { Logger as PinoLogger } from 'pino'
 import type { Logger, LogMethod } from '../logger.js'
 import { sanitizeFields, sanitizeText } from './fields.js'
-import { type Level, type LevelTable, levelRank } from './level-table.js'
+import { type LevelTable, type LogLevel, levelRank } from './level-table.js'
 
 export interface LoggerCore {
   readonly levels: LevelTable
@@ -21,7 +21,7 @@ export function createBoundLogger(core: LoggerCore, bindings: Readonly<Record<st
   let version = -1
   let rank = 0
   const method = (pinoMethod: PinoMethod): LogMethod => {
-    const ownRank = levelRank(pinoMethod.toUpperCase() as Level)
+    const ownRank = levelRank(pinoMethod.toUpperCase() as LogLevel)
     return (first: object | string, message?: string) => {
       if (version !== levels.version) {
         version = levels.version

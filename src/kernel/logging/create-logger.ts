@@ -4,7 +4,7 @@ import { type Logger as PinoLogger, pino } from 'pino'
 import type { Settings } from '../settings.js'
 import { createBoundLogger } from './bound-logger.js'
 import { ConsoleOutput, type LogStream } from './console-output.js'
-import { type Level, LevelTable, parseLevel } from './level-table.js'
+import { LevelTable, type LogLevel, parseLevel } from './level-table.js'
 import { type LogFiles, openLogFiles, type WarningReporter } from './log-files.js'
 import type { LoggerControl } from './logger-control.js'
 import { formatTextLine, type LogRecord } from './text-layout.js'
@@ -23,7 +23,7 @@ export function createLogger(
   const early: Parameters<WarningReporter>[] = []
   let report: WarningReporter = (fields, message) => early.push([fields, message])
   const files = openLogFiles(settings, cwd, (fields, message) => report(fields, message))
-  const records = new Map<Level, number>()
+  const records = new Map<LogLevel, number>()
   const write = writer(settings, console, files, records)
   const logger = createBoundLogger({ levels, pino: createPino(write) }, { logger: DEFAULT_NAME })
   report = logger.child({ logger: OWN_NAME }).warn
@@ -41,7 +41,7 @@ export function createLogger(
   }
 }
 
-function* configuredLevels(settings: Settings): Iterable<readonly [string, Level]> {
+function* configuredLevels(settings: Settings): Iterable<readonly [string, LogLevel]> {
   for (const [name, text] of settings.map('logging.level')) {
     const level = parseLevel(text)
     if (level !== undefined) yield [name, level]
@@ -53,7 +53,7 @@ function writer(
   settings: Settings,
   console: ConsoleOutput,
   files: LogFiles,
-  records: Map<Level, number>
+  records: Map<LogLevel, number>
 ): (json: string) => void {
   const isJson = settings.string('logging.format') === 'json'
   return json => {

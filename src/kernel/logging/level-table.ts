@@ -1,25 +1,25 @@
-export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'] as const
+export const LOG_LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'] as const
 
-export type Level = (typeof LEVELS)[number]
+export type LogLevel = (typeof LOG_LEVELS)[number]
 
 /** Returns the index of a level in `LEVELS`. A record is written if the rank of its level is at least the rank of the logger's level. */
-export function levelRank(level: Level): number {
-  return LEVELS.indexOf(level)
+export function levelRank(level: LogLevel): number {
+  return LOG_LEVELS.indexOf(level)
 }
 
-export function parseLevel(text: string): Level | undefined {
-  return LEVELS.find(level => level === text.toUpperCase())
+export function parseLevel(text: string): LogLevel | undefined {
+  return LOG_LEVELS.find(level => level === text.toUpperCase())
 }
 
 export interface LoggerLevel {
   /** The level set on this logger, or undefined if it inherits its parent's level. */
-  readonly configured: Level | undefined
-  readonly effective: Level
+  readonly configured: LogLevel | undefined
+  readonly effective: LogLevel
 }
 
 interface Entry {
   readonly name: string
-  readonly level: Level
+  readonly level: LogLevel
 }
 
 export const ROOT_LOGGER_NAME = 'ROOT'
@@ -41,12 +41,12 @@ export class LevelTable {
   readonly #configured = new Map<string, Entry>()
   readonly #names = new Map<string, string>()
 
-  constructor(configured: Iterable<readonly [name: string, level: Level]>) {
+  constructor(configured: Iterable<readonly [name: string, level: LogLevel]>) {
     for (const [name, level] of configured) this.set(name, level)
   }
 
   /** Sets a logger's level, or clears it if `level` is undefined. Returns false, and changes nothing, if the table is full. */
-  set(name: string, level: Level | undefined): boolean {
+  set(name: string, level: LogLevel | undefined): boolean {
     const key = keyOf(name)
     if (level === undefined) this.#configured.delete(key)
     else if (this.#configured.size >= NAMES_MAX && !this.#configured.has(key)) return false
@@ -75,7 +75,7 @@ export class LevelTable {
     )
   }
 
-  #effective(name: string): Level {
+  #effective(name: string): LogLevel {
     for (const key of withAncestors(keyOf(name))) {
       const level = this.#at(key)
       if (level !== undefined) return level
@@ -83,12 +83,12 @@ export class LevelTable {
     return this.#at(ROOT_KEY)!
   }
 
-  #at(key: string): Level | undefined {
+  #at(key: string): LogLevel | undefined {
     return this.#configured.get(key)?.level ?? this.#defaultAt(key)
   }
 
   /** Returns a logger's default level. Returns undefined if a level is configured for an ancestor, or if the root level is more verbose. */
-  #defaultAt(key: string): Level | undefined {
+  #defaultAt(key: string): LogLevel | undefined {
     const entry = DEFAULTS.find(({ name }) => keyOf(name) === key)
     if (entry === undefined || key === ROOT_KEY) return entry?.level
     const isOverridden = withAncestors(key).some(above => above !== key && this.#configured.has(above))

@@ -1,10 +1,10 @@
 import { sanitizeText } from './fields.js'
-import type { Level } from './level-table.js'
+import type { LogLevel } from './level-table.js'
 
 /** A record as pino writes it. */
 export interface LogRecord {
   readonly timestamp: string
-  readonly level: Level
+  readonly level: LogLevel
   readonly thread: string
   readonly logger: string
   readonly message: string

@@ -1,8 +1,13 @@
 import { defineRpc, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
-import { LEGACY_ACTIVITY, type LegacySources } from './legacy-activity.js'
-import { type ActivityList, type ActivityRows, type ActivitySources, NODE_ACTIVITY } from './node-activity.js'
+import { LEGACY_ACTIVITY_READERS, type LegacySources } from './legacy-activity.js'
+import {
+  ACTIVITY_READERS,
+  type ActivityKind,
+  type ActivityRows,
+  type ActivitySources
+} from './node-activity.js'
 
 /** The rows from all nodes, sorted by node name, and the names of the nodes whose rows are missing. */
 export interface ClusterRows<Row> {
@@ -30,16 +35,19 @@ export class ClusterActivity {
   constructor(private readonly deps: ClusterActivityDeps) {}
 
   /** Collects one list from all nodes. If another node fails, the promise still resolves, and the result names that node as missing. */
-  list<List extends ActivityList>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
+  list<List extends ActivityKind>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
     const { deps } = this
     const { peers } = deps
     return this.gather({
       method: listRpc<ActivityRows[List]>(list),
       request: {},
-      own: NODE_ACTIVITY[list](deps),
+      own: ACTIVITY_READERS[list](deps),
       ofOlder: async node =>
         (peers &&
-          LEGACY_ACTIVITY[list]?.({ ...deps, loads: peers.loads, remoteClients: peers.clients }, node)) ??
+          LEGACY_ACTIVITY_READERS[list]?.(
+            { ...deps, loads: peers.loads, remoteClients: peers.clients },
+            node
+          )) ??
         []
     })
   }
@@ -71,7 +79,9 @@ export class ClusterActivity {
 
 /** Returns the rpc methods through which other nodes request this node's lists; see `ClusterActivity`. */
 export function activityMethods(sources: ActivitySources): UnaryMethod[] {
-  return Object.entries(NODE_ACTIVITY).map(([list, read]) => rpcHandler(listRpc(list), () => read(sources)))
+  return Object.entries(ACTIVITY_READERS).map(([list, read]) =>
+    rpcHandler(listRpc(list), () => read(sources))
+  )
 }
 
 function listRpc<Row>(list: string): RpcMethod<object, readonly Row[]> {

@@ -1,7 +1,7 @@
 import type { RemoteClients } from '../peers/remote-clients.js'
 import type { NodeLoads } from '../placement/node-loads.js'
 import {
-  type ActivityList,
+  type ActivityKind,
   type ActivityRows,
   type ActivitySources,
   type ListedClient,
@@ -20,8 +20,8 @@ export interface LegacySources extends ActivitySources {
  * node: its handlers in the contexts that both nodes serve, its event processors, and its client counts. Its message counts are
  * unavailable.
  */
-export const LEGACY_ACTIVITY: {
-  [List in ActivityList]?: (
+export const LEGACY_ACTIVITY_READERS: {
+  [List in ActivityKind]?: (
     sources: LegacySources,
     node: string
   ) => ActivityRows[List][] | Promise<ActivityRows[List][]>

@@ -48,12 +48,14 @@ export interface ActivityRows {
   subscriptionsByComponent: ActivityRows['subscriptionsByQuery']
 }
 
-export type ActivityList = keyof ActivityRows
+export type ActivityKind = keyof ActivityRows
 
 export type ActivitySources = Pick<MessagingComponents, 'clients' | 'commands' | 'queries'>
 
 /** The functions that produce this node's rows for each list. */
-export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources) => ActivityRows[List][] } = {
+export const ACTIVITY_READERS: {
+  [List in ActivityKind]: (sources: ActivitySources) => ActivityRows[List][]
+} = {
   clients: ({ clients }) => [...clients.all()].map(toListedClient),
   commandHandlers: sources => listCommandHandlers(sources, undefined),
   queryHandlers: sources => listQueryHandlers(sources, undefined),

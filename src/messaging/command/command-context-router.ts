@@ -10,9 +10,9 @@ import type { RouterState } from '../handlers/router-state.js'
 import { CommandHandlerStream } from './command-handler-stream.js'
 import { CommandRoutes } from './command-routes.js'
 import {
+  type CommandCallback,
   type CommandCaller,
   type CommandHandler,
-  type CommandReply,
   PendingCommand,
   type RemoteCommandCaller
 } from './pending-command.js'
@@ -37,7 +37,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   }
 
   /** Routes a command from a local client; see `CommandRouter.dispatch`. */
-  dispatch(command: Buffer, reply: CommandReply): PendingCommand | undefined {
+  dispatch(command: Buffer, reply: CommandCallback): PendingCommand | undefined {
     const pending = this.#receive(command, reply)
     this.shared.admission.checkMessage(this.name, pending.head.clientId, () => scanRequestMetaData(command))
     this.shared.stats.received(this.name)

@@ -2,7 +2,7 @@ import { MessageRouter } from '../handlers/message-router.js'
 import { type RouterDeps, type RouterOptions, RouterState } from '../handlers/router-state.js'
 import { CommandContextRouter } from './command-context-router.js'
 import type { CommandHandlerStream } from './command-handler-stream.js'
-import type { CommandHandler, CommandReply, PendingCommand } from './pending-command.js'
+import type { CommandCallback, CommandHandler, PendingCommand } from './pending-command.js'
 
 /** Forwards each command to one handler and returns the response to the caller, changing neither. `CommandContextRouter` does the routing. */
 export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerStream, CommandContextRouter> {
@@ -14,7 +14,7 @@ export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerS
    * Routes a `Command`. `reply` receives exactly one `CommandResponse`, possibly before this method returns. Returns the pending command
    * for use with `abandon`, or undefined if the command has already failed. Throws if the command is malformed or `Admission` rejects it.
    */
-  dispatch(context: string, command: Buffer, reply: CommandReply): PendingCommand | undefined {
+  dispatch(context: string, command: Buffer, reply: CommandCallback): PendingCommand | undefined {
     return this.context(context).dispatch(command, reply)
   }
 

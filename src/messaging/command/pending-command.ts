@@ -13,7 +13,7 @@ export interface CommandHandler extends Handler {
 }
 
 /** Called with the `CommandResponse`, exactly once unless the command is abandoned. */
-export type CommandReply = (response: Buffer) => void
+export type CommandCallback = (response: Buffer) => void
 
 /** Another node that has forwarded a command to a handler on this node. The forwarding node sends the response to the client. */
 export interface RemoteCommandCaller {
@@ -24,7 +24,7 @@ export interface RemoteCommandCaller {
 }
 
 /** The sender of a command: a local client or another node. */
-export type CommandCaller = CommandReply | RemoteCommandCaller
+export type CommandCaller = CommandCallback | RemoteCommandCaller
 
 /** A command that has no response yet. It is waiting for a handler, queued, or delivered. */
 export class PendingCommand {

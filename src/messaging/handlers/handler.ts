@@ -29,7 +29,7 @@ export interface HandlerRegistration {
 }
 
 /** Receives registration changes in order. When a load factor changes, the registration is reported as added again. */
-export interface HandlerListener {
+export interface RegistrationListener {
   handlerAdded(registration: HandlerRegistration): void
   handlerRemoved(registration: HandlerRegistration): void
 }

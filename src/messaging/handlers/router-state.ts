@@ -1,9 +1,9 @@
 import type { Clock, Logger } from '../../kernel/index.js'
-import type { Admission } from '../admission.js'
+import type { AdmissionControl } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { ByteBudget } from '../flow/byte-budget.js'
 import { limitExceeded, type MessageFailure } from './error-response.js'
-import type { HandlerListener, MessageKind } from './handler.js'
+import type { MessageKind, RegistrationListener } from './handler.js'
 import { MessageStats } from './message-stats.js'
 
 /** Limits and timeouts for one kind of message. A message that would exceed a limit is rejected with AXONIQ-1900. */
@@ -27,8 +27,8 @@ export interface RouterDeps {
   readonly log: Logger
   readonly randomId: () => string
   readonly clients: ClientRegistry
-  readonly handlers: HandlerListener
-  readonly admission: Admission
+  readonly handlers: RegistrationListener
+  readonly admission: AdmissionControl
 }
 
 /** The state shared by all contexts of one router: dependencies, statistics, and the usage that counts against the router's limits. */
@@ -37,8 +37,8 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly log: Logger
   readonly randomId: () => string
   readonly clients: ClientRegistry
-  readonly handlers: HandlerListener
-  readonly admission: Admission
+  readonly handlers: RegistrationListener
+  readonly admission: AdmissionControl
   readonly stats: MessageStats
   readonly budget: ByteBudget
   /** Number of messages that have been passed to `acquire` but not yet to `release`. */

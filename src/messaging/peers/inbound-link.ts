@@ -6,7 +6,7 @@ import { InboundCommandRelay } from './inbound-command-relay.js'
 import { InboundQueryRelay } from './inbound-query-relay.js'
 import {
   decodeRecord,
-  type ExpectedJson,
+  type ExpectedHandlerJson,
   type LinkRecord,
   type PermitsJson,
   RECORD_KINDS
@@ -52,7 +52,7 @@ export class InboundLink implements StreamListener, ClientListener {
     // Report the handlers that are reconnecting. A newly started peer does not know about them, so it would not hold their messages.
     for (const { kind, awaited } of [commands.context(call.context), queries.context(call.context)]) {
       for (const expected of awaited.expected())
-        this.#output.sendJson<ExpectedJson>(RECORD_KINDS.expected, 0, { kind, ...expected })
+        this.#output.sendJson<ExpectedHandlerJson>(RECORD_KINDS.expected, 0, { kind, ...expected })
     }
     this.#output.send(RECORD_KINDS.ready)
   }

@@ -9,7 +9,7 @@ export const RECORD_KINDS = {
   handler: 1,
   /** A registration was added. Body: `RegistrationRequest` as JSON. */
   added: 2,
-  /** A registration was removed. Body: `RemovalJson`. */
+  /** A registration was removed. Body: `HandlerRemovalJson`. */
   removed: 3,
   /** The stream has closed. Its unfinished messages are still completed, failed or sent back. Body: the reason. */
   handlerClosed: 4,
@@ -39,7 +39,7 @@ export const RECORD_KINDS = {
   withdrawn: 16,
   /**
    * A command or query has no handler: its last one disconnected before the link opened and is expected to reconnect. Sent before `ready`.
-   * Body: `ExpectedJson`.
+   * Body: `ExpectedHandlerJson`.
    */
   expected: 17,
   // Kinds from 32 up are sent by the node that uses the handlers.
@@ -65,14 +65,14 @@ export interface HandlerJson {
 }
 
 /** The body of a `removed` record. */
-export interface RemovalJson {
+export interface HandlerRemovalJson {
   readonly name: string
   /** Whether the client was asked to reconnect, and so is expected to register again, possibly on another node. */
   readonly isMoving: boolean
 }
 
 /** The body of an `expected` record. */
-export interface ExpectedJson {
+export interface ExpectedHandlerJson {
   readonly kind: MessageKind
   readonly name: string
   readonly remainingMs: number

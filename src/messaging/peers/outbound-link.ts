@@ -3,7 +3,7 @@ import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/inde
 import type { MessagingComponents } from '../components.js'
 import {
   decodeRecord,
-  type ExpectedJson,
+  type ExpectedHandlerJson,
   type HandlerJson,
   type LinkRecord,
   type PermitsJson,
@@ -103,7 +103,7 @@ export class OutboundLink implements NodeCallListener {
         this.deps.nodeLeaving(this.node)
         break
       case RECORD_KINDS.expected: {
-        const { kind, name, remainingMs } = parseJsonBody<ExpectedJson>(record)
+        const { kind, name, remainingMs } = parseJsonBody<ExpectedHandlerJson>(record)
         const { context } = kind === 'command' ? this.#commands : this.#queries
         context.awaited.expect(name, remainingMs)
         break

@@ -1,7 +1,7 @@
 import { type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
 import type { MessagingComponents } from '../components.js'
-import { countClients, LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
+import { countClients, NODE_LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { ProcessorReports } from '../processor/processor-reports.js'
 import { HandlerLinks } from './handler-links.js'
 import { HANDLER_LINK_PATH } from './outbound-link.js'
@@ -42,7 +42,7 @@ export class PeerMessaging implements NodeService {
         anyContext: true,
         open: call => this.links.accept(call)
       },
-      rpcHandler(LOAD_RPC, () => ({ counts: countClients(clients), isLeaving: admission.isLeaving })),
+      rpcHandler(NODE_LOAD_RPC, () => ({ counts: countClients(clients), isLeaving: admission.isLeaving })),
       ...activityMethods(this.deps),
       ...this.clients.methods()
     ]

@@ -1,9 +1,9 @@
 import type { ScannedQuery } from '../../wire/index.js'
 import { type MessageFailure, queueFull } from '../handlers/error-response.js'
-import { HandlerTarget } from '../query/handler-target.js'
 import { linkCongested } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { QueryRegistration } from '../query/query-registration.js'
+import { QueryTarget } from '../query/query-target.js'
 import { RunningQuery } from '../query/running-query.js'
 
 /** Another node that has sent a query to local handlers. That node gathers the responses and grants the permits for them. */
@@ -39,7 +39,7 @@ export class RemoteCallerQuery extends RunningQuery {
 
   /** Offers the query to a handler. Called once per handler, because several local components may handle the same query. */
   offer(handler: QueryHandler): void {
-    const target = new HandlerTarget(new QueryRegistration(this.head.query, handler), this)
+    const target = new QueryTarget(new QueryRegistration(this.head.query, handler), this)
     this.targets = [...this.targets, target]
     if (target.offer()) return
     this.caller.failed(handler, this.id, queueFull(this.head.query, handler), true)
@@ -83,18 +83,18 @@ export class RemoteCallerQuery extends RunningQuery {
     this.expireWaiting()
   }
 
-  targetReturned({ handler }: HandlerTarget): void {
+  targetReturned({ handler }: QueryTarget): void {
     this.caller.returned(handler, this.id)
     this.#endIfFinished()
   }
 
-  protected targetFailed({ handler }: HandlerTarget, failure: MessageFailure): void {
+  protected targetFailed({ handler }: QueryTarget, failure: MessageFailure): void {
     this.caller.failed(handler, this.id, failure, false)
     this.#endIfFinished()
   }
 
   /** Fails a target because the link is congested. More responses could overflow the connection, which carries all traffic to that node. */
-  #failCongested(target: HandlerTarget): void {
+  #failCongested(target: QueryTarget): void {
     target.cancel()
     this.targetFailed(target, linkCongested(this.head))
   }
@@ -104,7 +104,7 @@ export class RemoteCallerQuery extends RunningQuery {
    * client may respond on its other stream. There is no fallback if the handler's target has finished, because separate applications can
    * share a client id.
    */
-  #targetOf(handler: QueryHandler): HandlerTarget | undefined {
+  #targetOf(handler: QueryHandler): QueryTarget | undefined {
     const own = this.targets.findLast(target => target.handler === handler)
     if (own !== undefined) return own.isFinished ? undefined : own
     return this.targets.find(target => !target.isFinished && target.handler.clientId === handler.clientId)

@@ -3,9 +3,9 @@ import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
-import type { InstructionOutcome, InstructionRequest } from '../platform/instructions.js'
+import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { RemoteProcessors } from '../processor/event-processors.js'
-import type { ProcessorReports, ReportedProcessor } from '../processor/processor-reports.js'
+import type { ProcessorReport, ProcessorReports } from '../processor/processor-reports.js'
 
 const BROADCAST = { timeoutMs: 500 }
 const ClientsRpc = {
@@ -46,7 +46,7 @@ export class RemoteClients implements RemoteProcessors {
 
   async reports(
     nodes = this.deps.served.otherNodes
-  ): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
+  ): Promise<{ reports: ProcessorReport[]; silent: readonly string[] }> {
     const { responses, failed } = await this.deps.rpc.broadcast(nodes, ClientsRpc.processors, {})
     const reports = [...responses].flatMap(([node, nodeReports]) =>
       nodeReports.map(({ client, info }) => ({
@@ -89,7 +89,7 @@ export class RemoteClients implements RemoteProcessors {
   }
 }
 
-function toReportJson({ client, info }: ReportedProcessor): ReportJson {
+function toReportJson({ client, info }: ProcessorReport): ReportJson {
   const { clientId, componentName, version, context, streamId, tags } = client
   return {
     client: { clientId, componentName, version, context, streamId, tags: Object.fromEntries(tags) },

@@ -3,10 +3,10 @@ import { Handler, type HandlerOwner, type RegistrationRequest } from '../handler
 import type { PerContextRouter } from '../handlers/per-context-router.js'
 import {
   type HandlerJson,
+  type HandlerRemovalJson,
   type LinkRecord,
   parseJsonBody,
-  RECORD_KINDS,
-  type RemovalJson
+  RECORD_KINDS
 } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
@@ -74,7 +74,7 @@ export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
   protected updateRegistrations(handler: H, record: LinkRecord): void {
     if (record.kind === RECORD_KINDS.added) handler.register(parseJsonBody<RegistrationRequest>(record))
     else if (record.kind === RECORD_KINDS.removed) {
-      const { name, isMoving } = parseJsonBody<RemovalJson>(record)
+      const { name, isMoving } = parseJsonBody<HandlerRemovalJson>(record)
       handler.isMoving = isMoving
       handler.unsubscribe(name)
     }

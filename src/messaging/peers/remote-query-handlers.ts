@@ -1,7 +1,7 @@
 import { PermitQueue } from '../flow/permit-queue.js'
-import { HandlerTarget } from '../query/handler-target.js'
 import type { QueryContextRouter } from '../query/query-context-router.js'
 import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/query-handler.js'
+import { QueryTarget } from '../query/query-target.js'
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
 
@@ -18,7 +18,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
       waitingMax: link.waitingMax,
       isObsolete: instruction => instruction.isObsolete(),
       // If a cancellation were lost, the query would leak on the other node. Each delivered query queues at most one such instruction.
-      isIndispensable: instruction => !(instruction instanceof HandlerTarget),
+      isIndispensable: instruction => !(instruction instanceof QueryTarget),
       send: instruction => this.#send(instruction)
     })
   }
@@ -38,7 +38,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
   close(reason: string): void {
     const handlers = this.detachAll()
     for (const instruction of this.queue.drain()) {
-      if (instruction instanceof HandlerTarget) instruction.returned()
+      if (instruction instanceof QueryTarget) instruction.returned()
     }
     for (const handler of handlers) {
       for (const task of [...handler.tasks]) task.handlerLost(reason)

@@ -2,7 +2,7 @@ import { formatAddress } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 
 /** A node that clients of a context can be directed to. */
-export interface ClientNode {
+export interface ServingNode {
   readonly name: string
   /** The host name advertised to clients. */
   readonly hostName: string
@@ -16,12 +16,12 @@ export interface ClientNode {
 /** The interface through which the cluster tells messaging which nodes serve clients. */
 export interface ServingNodesProvider {
   /** Returns every context of the cluster with the nodes that serve its clients, possibly including this node. */
-  contexts(): ReadonlyMap<string, readonly ClientNode[]>
+  contexts(): ReadonlyMap<string, readonly ServingNode[]>
   /** Registers a listener that is called whenever the result of `contexts` may have changed. */
   onChange(listener: () => void): void
 }
 
-const NONE: ReadonlyMap<string, readonly ClientNode[]> = new Map()
+const NONE: ReadonlyMap<string, readonly ServingNode[]> = new Map()
 
 /** Tracks which nodes serve the clients of each context, as last reported by the cluster. A standalone node serves all its contexts. */
 export class ServedContexts {
@@ -53,7 +53,7 @@ export class ServedContexts {
   }
 
   /** Returns the connected nodes that serve clients of a context, including this node. Returns undefined for an unknown context. */
-  nodesOf(context: string): readonly ClientNode[] | undefined {
+  nodesOf(context: string): readonly ServingNode[] | undefined {
     return this.#contexts.get(context)?.filter(({ connected }) => connected)
   }
 
@@ -108,10 +108,10 @@ export class ServedContexts {
     return [...names]
   }
 
-  #update(contexts: ReadonlyMap<string, readonly ClientNode[]>): void {
+  #update(contexts: ReadonlyMap<string, readonly ServingNode[]>): void {
     this.#contexts = contexts
     const served = [...contexts].filter(([, nodes]) => nodes.some(({ name }) => name === this.node))
-    const othersOf = (nodes: readonly ClientNode[]) =>
+    const othersOf = (nodes: readonly ServingNode[]) =>
       nodes.map(({ name }) => name).filter(name => name !== this.node)
     this.#knownPeers = new Map(served.map(([context, nodes]) => [context, othersOf(nodes)]))
     this.#peers = new Map(

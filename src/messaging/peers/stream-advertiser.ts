@@ -1,6 +1,6 @@
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver } from '../handlers/per-context-router.js'
-import { type HandlerJson, RECORD_KINDS, type RemovalJson } from './link-records.js'
+import { type HandlerJson, type HandlerRemovalJson, RECORD_KINDS } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
 /** Reports local handler streams and their registrations to another node. Each stream gets a number that identifies it in link records. */
@@ -35,7 +35,7 @@ export class StreamAdvertiser implements HandlerObserver {
     const number = this.numberOf(stream)
     if (number === 0 || this.#isWithdrawn) return
     const isMoving = stream.isMoving || this.isLeaving()
-    this.output.sendJson<RemovalJson>(RECORD_KINDS.removed, number, { name, isMoving })
+    this.output.sendJson<HandlerRemovalJson>(RECORD_KINDS.removed, number, { name, isMoving })
   }
 
   closed(stream: Handler, reason: string): void {

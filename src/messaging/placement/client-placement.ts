@@ -2,7 +2,7 @@ import { ServerError } from '../../wire/index.js'
 import { nodeStoppingError } from '../admission.js'
 import type { ClientDescription } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
-import type { ClientNode } from '../peers/served-contexts.js'
+import type { ServingNode } from '../peers/served-contexts.js'
 import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 
@@ -14,7 +14,7 @@ export interface ClientPlacementDeps extends Pick<MessagingComponents, 'served' 
 }
 
 /** A node that can accept a client, with its address and current load. */
-export type NodeWithLoad = ClientNode & NodeCandidate
+export type NodeWithLoad = ServingNode & NodeCandidate
 
 /** Decides which node a client should connect to. */
 export class ClientPlacement {
@@ -30,7 +30,7 @@ export class ClientPlacement {
   assignNode(
     context: string,
     client: Pick<ClientDescription, 'tags' | 'componentName'>
-  ): ClientNode | undefined {
+  ): ServingNode | undefined {
     const { admission, loads, node, served } = this.deps
     if (!served.isInCluster) {
       admission.checkHandlerStream(context)

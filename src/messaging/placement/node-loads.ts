@@ -10,7 +10,7 @@ export interface ClientCount {
   readonly clients: number
 }
 
-/** A node's response to `LOAD_RPC`. */
+/** A node's response to `NODE_LOAD_RPC`. */
 export interface NodeLoad {
   readonly counts: readonly ClientCount[]
   /** Whether the node is about to stop and accepts no new clients. */
@@ -18,7 +18,7 @@ export interface NodeLoad {
 }
 
 /** The rpc that returns a node's client counts. */
-export const LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
+export const NODE_LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
 /** How long a redirected client counts toward the load of its target node. After that, the target's own report includes the client. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
@@ -99,7 +99,7 @@ export class NodeLoads {
   async #poll(): Promise<void> {
     const { rpc, served } = this.deps
     const before = new Map(this.#loads)
-    const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
+    const { responses } = await rpc.broadcast(served.otherNodes, NODE_LOAD_RPC, {}, this.intervalMs)
     for (const [node, load] of responses) {
       // Ignore a stale response. The node may have announced its shutdown or disconnected while the broadcast waited for other nodes.
       if (this.#loads.get(node) === before.get(node)) this.#loads.set(node, load)

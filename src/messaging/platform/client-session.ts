@@ -4,15 +4,15 @@ import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { ClientDescription, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { ProcessorReports } from '../processor/processor-reports.js'
-import type { Instructions } from './instructions.js'
-import type { Topology } from './topology.js'
+import type { InstructionTracker } from './instruction-tracker.js'
+import type { TopologyPublisher } from './topology-publisher.js'
 
 export interface ClientSessionDeps {
   readonly clock: Clock
   readonly clients: ClientRegistry
   readonly processors: ProcessorReports
-  readonly instructions: Instructions
-  readonly topology: Topology
+  readonly instructions: InstructionTracker
+  readonly topology: TopologyPublisher
 }
 
 /** One open platform stream. Messages that arrive before `register` are ignored. */

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { ClientSession } from './client-session.js'
 import { supportsHeartbeats } from './client-version.js'
-import { encodeInstruction } from './instructions.js'
+import { encodeInstruction } from './instruction-tracker.js'
 
 export interface HeartbeatOptions {
   readonly enabled: boolean

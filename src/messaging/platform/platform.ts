@@ -1,11 +1,11 @@
 import { ServerError } from '../../wire/index.js'
-import { type Admission, nodeStoppingError } from '../admission.js'
+import { type AdmissionControl, nodeStoppingError } from '../admission.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { ClientSession, type ClientSessionDeps } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
-import type { InstructionOutcome } from './instructions.js'
-import { encodeInstruction, type InstructionRequest } from './instructions.js'
+import type { InstructionOutcome } from './instruction-tracker.js'
+import { encodeInstruction, type InstructionRequest } from './instruction-tracker.js'
 
 /** Receives the client events that are logged for operators. */
 export interface PlatformListener {
@@ -14,7 +14,7 @@ export interface PlatformListener {
 }
 
 export interface PlatformDeps extends ClientSessionDeps {
-  readonly admission: Admission
+  readonly admission: AdmissionControl
   /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }

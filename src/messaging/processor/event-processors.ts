@@ -1,10 +1,10 @@
 import { groupBy } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { InstructionOutcome, InstructionRequest } from '../platform/instructions.js'
+import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { Platform } from '../platform/platform.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
-import type { ProcessorReports, ReportedProcessor } from './processor-reports.js'
+import type { ProcessorReport, ProcessorReports } from './processor-reports.js'
 import {
   isSameProcessor,
   type ProcessorIdentity,
@@ -16,7 +16,7 @@ import { planSegmentMoves } from './thread-number-balance.js'
 /** Provides access to the event processors of clients on other nodes. */
 export interface RemoteProcessors {
   /** Collects the reports from all other nodes. `silent` lists the nodes that did not respond. */
-  reports(): Promise<{ reports: readonly ReportedProcessor[]; silent: readonly string[] }>
+  reports(): Promise<{ reports: readonly ProcessorReport[]; silent: readonly string[] }>
   instruct(
     node: string,
     streamIds: readonly string[],

@@ -8,7 +8,7 @@ interface Entry {
 }
 
 /** A client's latest report about one of its event processors. */
-export interface ReportedProcessor {
+export interface ProcessorReport {
   readonly client: ConnectedClient
   readonly info: EventProcessorInfo
 }
@@ -39,7 +39,7 @@ export class ProcessorReports {
   }
 
   /** Returns the current reports, ordered by when each client first reported. */
-  *all(): Iterable<ReportedProcessor> {
+  *all(): Iterable<ProcessorReport> {
     for (const [client, entries] of this.#byClient) {
       this.#removeExpired(entries)
       for (const { info } of entries.values()) yield { client, info }

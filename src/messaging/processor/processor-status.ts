@@ -1,7 +1,7 @@
 import { groupBy } from '../../kernel/index.js'
 import type { EventProcessorInfo, EventProcessorInfo_SegmentStatus } from '../../wire/generated/control.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { ReportedProcessor } from './processor-reports.js'
+import type { ProcessorReport } from './processor-reports.js'
 
 /** Identifies an event processor by its context, name and token store. */
 export interface ProcessorIdentity {
@@ -47,7 +47,7 @@ export function isSameProcessor(one: ProcessorIdentity, other: ProcessorIdentity
 
 /** Combines client reports into one status per event processor. */
 export function processorStatuses(
-  reports: Iterable<ReportedProcessor>,
+  reports: Iterable<ProcessorReport>,
   silentNodes: readonly string[]
 ): ProcessorStatus[] {
   const groups = groupBy(reports, ({ client, info }) =>
@@ -56,7 +56,7 @@ export function processorStatuses(
   return [...groups.values()].map(group => statusOf(group, silentNodes))
 }
 
-function statusOf(reports: readonly ReportedProcessor[], silentNodes: readonly string[]): ProcessorStatus {
+function statusOf(reports: readonly ProcessorReport[], silentNodes: readonly string[]): ProcessorStatus {
   const { client, info } = reports[0]!
   return {
     context: client.context,
@@ -75,7 +75,7 @@ function isStreaming({ isStreamingProcessor, mode }: EventProcessorInfo): boolea
   return isStreamingProcessor || mode === 'Tracking'
 }
 
-function instanceOf({ client, info }: ReportedProcessor): ProcessorInstance {
+function instanceOf({ client, info }: ProcessorReport): ProcessorInstance {
   return {
     client,
     isRunning: info.running,

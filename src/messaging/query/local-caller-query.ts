@@ -2,17 +2,17 @@ import { type ErrorCode, type ScannedQuery, ServerError } from '../../wire/index
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type MessageFailure, queueFull } from '../handlers/error-response.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
-import { HandlerTarget } from './handler-target.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
+import { QueryTarget } from './query-target.js'
 import { RunningQuery } from './running-query.js'
 
-/** The operations that a query needs from `ActiveQueries`. */
+/** The operations that a query needs from `QueryDispatcher`. */
 export interface QueryOwner {
   now(): number
   randomId(): string
   /** Called when a handler has completed the query. */
-  handlerCompleted(query: LocalCallerQuery, target: HandlerTarget, durationMs: number): void
+  handlerCompleted(query: LocalCallerQuery, target: QueryTarget, durationMs: number): void
   /** Called when a handler has responded with an error. Returns the error response in a form that fits the memory budget. */
   handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer
   /** Called when the server has generated an error response. */
@@ -25,7 +25,7 @@ export interface QueryOwner {
   ended(query: LocalCallerQuery): void
 }
 
-export interface ActiveQueryOptions {
+export interface LocalCallerQueryOptions {
   readonly head: ScannedQuery
   /** The encoded `QueryRequest`. */
   readonly request: Buffer
@@ -47,7 +47,7 @@ export class LocalCallerQuery extends RunningQuery {
   #forwarded = 0
   #isEnded = false
 
-  constructor({ head, request, output, owner, waitMs }: ActiveQueryOptions) {
+  constructor({ head, request, output, owner, waitMs }: LocalCallerQueryOptions) {
     super(head, request, owner, waitMs)
     this.#output = output
     this.#owner = owner
@@ -58,7 +58,7 @@ export class LocalCallerQuery extends RunningQuery {
   }
 
   dispatch(registrations: readonly QueryRegistration[]): void {
-    this.targets = registrations.map(registration => new HandlerTarget(registration, this))
+    this.targets = registrations.map(registration => new QueryTarget(registration, this))
     this.#unfinished = this.targets.length
     for (const target of this.targets) {
       if (this.#isEnded) return
@@ -128,12 +128,12 @@ export class LocalCallerQuery extends RunningQuery {
     this.#targetOf(handler)?.returned()
   }
 
-  targetReturned(target: HandlerTarget): void {
+  targetReturned(target: QueryTarget): void {
     if (this.#isEnded) return
     const others = this.targets.filter(other => other !== target)
     const substitute = this.#owner.substitute(this, target.registration)
     if (substitute !== undefined) {
-      const next = new HandlerTarget(substitute, this)
+      const next = new QueryTarget(substitute, this)
       this.targets = [...others, next]
       this.#offer(next)
       return
@@ -144,13 +144,13 @@ export class LocalCallerQuery extends RunningQuery {
     else this.#owner.retry(this, false)
   }
 
-  protected targetFailed(_target: HandlerTarget, failure: MessageFailure): void {
+  protected targetFailed(_target: QueryTarget, failure: MessageFailure): void {
     this.#sendError(failure)
     this.#targetFinished()
   }
 
   /** Offers the query to a handler. If the handler's queue is full, the whole query fails immediately. */
-  #offer(target: HandlerTarget): void {
+  #offer(target: QueryTarget): void {
     target.grant(INITIAL_PERMITS)
     if (!target.offer()) this.reject(queueFull(this.head.query, target.handler))
   }
@@ -170,8 +170,8 @@ export class LocalCallerQuery extends RunningQuery {
   }
 
   /** Finds the target of a handler. Falls back to the client id, because a reconnecting client may respond on its other stream. */
-  #targetOf(stream: QueryHandler): HandlerTarget | undefined {
-    let sameClient: HandlerTarget | undefined
+  #targetOf(stream: QueryHandler): QueryTarget | undefined {
+    let sameClient: QueryTarget | undefined
     for (const target of this.targets) {
       const handler = target.registration.stream
       if (handler === stream) return target

@@ -4,13 +4,13 @@ import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
 import { SubscriptionQuery } from '../subscription/subscription-query.js'
 import { Subscriptions } from '../subscription/subscriptions.js'
-import { ActiveQueries } from './active-queries.js'
 import { LowestLatencySelector, RoundRobin } from './handler-selector.js'
 import type { LocalCallerQuery } from './local-caller-query.js'
+import { QueryDispatcher } from './query-dispatcher.js'
 import type { QueryHandler } from './query-handler.js'
 import { QueryHandlerStream, type QueryStreamOwner } from './query-handler-stream.js'
+import type { QueryRouterState } from './query-router-state.js'
 import { QueryRoutes } from './query-routes.js'
-import type { SharedQueryState } from './shared-query-state.js'
 
 /** The query handlers, queries and subscription queries of one context. */
 export class QueryContextRouter
@@ -18,14 +18,14 @@ export class QueryContextRouter
   implements QueryStreamOwner
 {
   readonly routes: QueryRoutes
-  readonly active: ActiveQueries
+  readonly active: QueryDispatcher
   readonly subscriptions: Subscriptions
   /** Queries and initial-result requests that are waiting for a handler to register. */
   readonly awaited: HandlerWaitQueue<LocalCallerQuery | SubscriptionQuery>
 
   constructor(
     name: string,
-    readonly shared: SharedQueryState
+    readonly shared: QueryRouterState
   ) {
     super(name)
     const { selector, selectorRequestsMin } = shared.options
@@ -36,7 +36,7 @@ export class QueryContextRouter
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
       else this.active.retry(query, isLate)
     })
-    this.active = new ActiveQueries(name, this.routes, shared, this.awaited)
+    this.active = new QueryDispatcher(name, this.routes, shared, this.awaited)
     this.subscriptions = new Subscriptions(name, this.routes, shared, this.awaited)
   }
 

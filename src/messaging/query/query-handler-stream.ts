@@ -4,7 +4,7 @@ import type { OutboundStream } from '../flow/outbound-stream.js'
 import { PermitQueue } from '../flow/permit-queue.js'
 import { HandlerStream, type StreamOwner } from '../handlers/handler-stream.js'
 import type { HandlerTask, QueryHandler, QueuedInstruction } from './query-handler.js'
-import type { QueryOptions } from './shared-query-state.js'
+import type { QueryOptions } from './query-router-state.js'
 
 /** The query state of one context, as seen by its local handlers. */
 export interface QueryStreamOwner extends StreamOwner<QueryHandlerStream> {

@@ -8,13 +8,13 @@ import { QueryContextRouter } from './query-context-router.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryHandlerStream } from './query-handler-stream.js'
 import type { QueryRegistration } from './query-registration.js'
-import type { QueryOptions } from './shared-query-state.js'
-import { SharedQueryState } from './shared-query-state.js'
+import type { QueryOptions } from './query-router-state.js'
+import { QueryRouterState } from './query-router-state.js'
 
 /** Forwards each query to one handler per component, and forwards the responses and updates to the caller. Payloads are not decoded. */
 export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContextRouter> {
   constructor(options: QueryOptions, deps: RouterDeps) {
-    super(new SharedQueryState('query', options, deps))
+    super(new QueryRouterState('query', options, deps))
   }
 
   /** Total size of the queries and subscription queries in progress on this node. */

@@ -1,16 +1,16 @@
 import type { ScannedQuery } from '../../wire/index.js'
 import { type MessageFailure, queueFull } from '../handlers/error-response.js'
 import { encodeQueryForHandler } from './handler-instructions.js'
-import type { HandlerTarget, TargetQuery } from './handler-target.js'
 import { connectionLost, expiredInQueue } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
+import type { ParentQuery, QueryTarget } from './query-target.js'
 
 /** A query that its handlers have not completed yet. It comes from a local caller (`LocalCallerQuery`) or another node (`RemoteCallerQuery`). */
-export abstract class RunningQuery implements TargetQuery {
+export abstract class RunningQuery implements ParentQuery {
   readonly receivedAtMs: number
   /** Whether this streaming query has chosen the handler that supplies its responses. It chooses the first one to respond successfully. */
   abstract readonly hasSource: boolean
-  protected targets: readonly HandlerTarget[] = []
+  protected targets: readonly QueryTarget[] = []
   readonly #expiresAtMs: number
 
   /** `waitMs` is how long the query may wait in a handler's queue if the request sets no timeout. */
@@ -60,19 +60,19 @@ export abstract class RunningQuery implements TargetQuery {
     return encodeQueryForHandler(this.request, this.#expiresAtMs - this.clock.now(), this.isStreaming)
   }
 
-  targetExpired(target: HandlerTarget): void {
+  targetExpired(target: QueryTarget): void {
     this.targetFailed(target, expiredInQueue(this.head, target.handler))
   }
 
-  targetLost(target: HandlerTarget, reason: string): void {
+  targetLost(target: QueryTarget, reason: string): void {
     this.targetFailed(target, connectionLost(this.head, target.handler, reason))
   }
 
-  targetOverrun(target: HandlerTarget): void {
+  targetOverrun(target: QueryTarget): void {
     this.targetFailed(target, queueFull(this.head.query, target.handler))
   }
 
-  abstract targetReturned(target: HandlerTarget): void
+  abstract targetReturned(target: QueryTarget): void
   /** Processes a `QueryResponse`. Returns false if the response is no longer needed. */
   abstract respond(handler: QueryHandler, response: Buffer, isError: boolean): boolean
   /** Records that a handler has sent all its responses. */
@@ -82,5 +82,5 @@ export abstract class RunningQuery implements TargetQuery {
   /** Called when the query as a whole has been running for more than `limitMs`. */
   abstract timeOut(limitMs: number): void
   /** Reports the failure of a target to the caller. The target is already marked as finished. */
-  protected abstract targetFailed(target: HandlerTarget, failure: MessageFailure): void
+  protected abstract targetFailed(target: QueryTarget, failure: MessageFailure): void
 }

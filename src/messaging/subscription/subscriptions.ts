@@ -11,8 +11,8 @@ import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { noHandlerFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
+import type { QueryRouterState } from '../query/query-router-state.js'
 import type { QueryRoutes } from '../query/query-routes.js'
-import type { SharedQueryState } from '../query/shared-query-state.js'
 import {
   encodeUnsubscribe,
   encodeUnsubscribeById,
@@ -46,7 +46,7 @@ export class Subscriptions implements SubscriptionHost {
   constructor(
     private readonly context: string,
     private readonly routes: QueryRoutes,
-    private readonly shared: SharedQueryState,
+    private readonly shared: QueryRouterState,
     private readonly awaited: Pick<HandlerWaitQueue<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
   ) {}
 

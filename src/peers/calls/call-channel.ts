@@ -6,7 +6,7 @@ import type { MessageReceiver } from './message-receiver.js'
 import type { MessageSender } from './message-sender.js'
 
 /** The connection that a `CallChannel` writes to. Bytes either arrive in order or the connection breaks. */
-export interface CallLink {
+export interface FrameSink {
   /** Writes length-prefixed frames. Returns false on backpressure. The frames are still sent, but the caller must wait for `onDrain`. */
   write(buffers: readonly Buffer[]): boolean
 }
@@ -81,7 +81,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
 
   /** If `isReady` is false, nothing is written until the first `onDrain`. */
   constructor(
-    private readonly link: CallLink,
+    private readonly link: FrameSink,
     protected readonly options: CallChannelOptions,
     isReady: boolean
   ) {

@@ -1,8 +1,8 @@
 import type { GrpcMethod } from '../../wire/grpc/index.js'
-import { CALLER_BYTES_MAX, ServerError } from '../../wire/index.js'
+import { ENCODED_CALLER_BYTES_MAX, ServerError } from '../../wire/index.js'
 import { beginFrame, FrameKind, type ParsedFrame } from '../frames/index.js'
 import type { ServedMethods } from '../served-methods.js'
-import { CallChannel, type CallChannelOptions, type CallLink } from './call-channel.js'
+import { CallChannel, type CallChannelOptions, type FrameSink } from './call-channel.js'
 import { writeFailure } from './call-failure.js'
 import type { InboundCall, InboundCallHeader, InboundChannel } from './inbound-call.js'
 import { InboundStreamCall } from './inbound-stream-call.js'
@@ -21,7 +21,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
   readonly #methods: ServedMethods
   #lastId = 0
 
-  constructor(link: CallLink, options: InboundCallsOptions) {
+  constructor(link: FrameSink, options: InboundCallsOptions) {
     super(link, options, true)
     this.#methods = options.methods
   }
@@ -50,7 +50,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
   protected override onOpen(id: number, { body }: ParsedFrame): void {
     const path = body.text(PATH_BYTES_MAX, 'a path')
     const context = body.text(CONTEXT_BYTES_MAX, 'a context')
-    const caller = body.text(CALLER_BYTES_MAX, 'a caller') || undefined
+    const caller = body.text(ENCODED_CALLER_BYTES_MAX, 'a caller') || undefined
     if (this.calls.has(id)) body.fail(`call ${id} is already open`)
     const { waitingBytesMax, messageBytesMax } = this.limits
     // Queued responses are bounded and stay below this limit. Rejections are not bounded, so they exceed it if the peer stops reading.

@@ -34,7 +34,7 @@ export function isOutcomeUnknown(error: unknown): boolean {
 }
 
 /** Creates the error for a call that no node can currently serve: AXONIQ-2100 for the leader route, otherwise AXONIQ-1400. */
-export function noNodeError(context: string, route: CallRoute): ServerError {
+export function noRouteError(context: string, route: CallRoute): ServerError {
   return route === 'leader'
     ? new ServerError(
         'AXONIQ-2100',

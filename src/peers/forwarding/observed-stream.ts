@@ -1,4 +1,4 @@
-import type { FinalResponses, StreamCall } from '../../wire/grpc/index.js'
+import type { FinalResponseTracker, StreamCall } from '../../wire/grpc/index.js'
 import { CallDecorator } from './call-decorator.js'
 
 /** A stream decorator that runs `onEnded` when the service ends or fails the stream. It sends any `finalResponses` before an error. */
@@ -6,7 +6,7 @@ export class ObservedStream extends CallDecorator<StreamCall> implements StreamC
   constructor(
     call: StreamCall,
     private readonly onEnded: () => void,
-    private readonly finalResponses?: FinalResponses
+    private readonly finalResponses?: FinalResponseTracker
   ) {
     super(call)
   }

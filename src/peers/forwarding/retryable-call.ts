@@ -8,7 +8,7 @@ import {
   isNoLeader,
   isOutcomeUnknown,
   isSafeToRetry,
-  noNodeError,
+  noRouteError,
   outcomeUnknownError
 } from './forwarding-errors.js'
 import type { ForwardingState } from './forwarding-state.js'
@@ -60,7 +60,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
   /** Sends the complete call to the node that currently serves it. */
   protected deliver(): void {
     const { node } = this.search
-    if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.context, this.search.route))
+    if (node === undefined) this.#scheduleRetry(undefined, noRouteError(this.context, this.search.route))
     else if (node === this.#forwarding.routes.node) this.#serve()
     else this.#send(node)
   }
@@ -180,6 +180,6 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     })
     // The retry deadline has passed. If the last failure was a lost connection, report that no node is available.
     if (!isScheduled)
-      this.finish(isConnectionFailure(reason) ? noNodeError(this.context, this.search.route) : reason)
+      this.finish(isConnectionFailure(reason) ? noRouteError(this.context, this.search.route) : reason)
   }
 }

@@ -3,7 +3,7 @@ import { encodeCaller, type ServerError } from '../../wire/index.js'
 import {
   isConnectionFailure,
   isSafeToRetry,
-  noNodeError,
+  noRouteError,
   streamLostError,
   streamMovedError
 } from './forwarding-errors.js'
@@ -75,7 +75,7 @@ class RoutedStream implements StreamListener {
 
   #route(): void {
     const { node } = this.search
-    if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.call.context, this.search.route))
+    if (node === undefined) this.#scheduleRetry(undefined, noRouteError(this.call.context, this.search.route))
     else this.#open(node)
   }
 

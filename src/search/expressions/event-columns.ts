@@ -1,5 +1,5 @@
 import type { EventContent, TypedValue } from '../../wire/index.js'
-import { numeric, parseNumber } from '../values/numbers.js'
+import { parseNumber, toNumeric } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
 
 /** Returns a row's value for a column name. */
@@ -31,7 +31,7 @@ export function eventColumnReader(content: EventContent, token: number): ColumnR
 }
 
 function fromTyped(value: TypedValue): Value {
-  if (typeof value === 'bigint') return numeric(value)
+  if (typeof value === 'bigint') return toNumeric(value)
   if (typeof value !== 'number') return value
   return parseNumber(Number.isInteger(value) ? value.toFixed(1) : String(value)) ?? String(value)
 }

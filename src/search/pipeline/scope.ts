@@ -1,8 +1,8 @@
 import type { Call, Query, Term } from '../syntax/parser.js'
-import { FILTERS } from './stages.js'
+import { FILTER_FUNCTIONS } from './stages.js'
 
 /** The range of events that a query can match. Events outside it are not read. */
-export interface Scope {
+export interface ScanScope {
   fromToken: number
   /** Inclusive; may be infinite. */
   toToken: number
@@ -14,13 +14,13 @@ export interface Scope {
 }
 
 /** Derives the scope from the query's leading conditions. Stops at the first stage that transforms or counts rows. */
-export function deriveScanScope({ stages, sinceMs }: Query, defaultLimit: number): Scope {
-  const all: Scope = { fromToken: 0, toToken: Number.POSITIVE_INFINITY, sinceMs }
+export function deriveScanScope({ stages, sinceMs }: Query, defaultLimit: number): ScanScope {
+  const all: ScanScope = { fromToken: 0, toToken: Number.POSITIVE_INFINITY, sinceMs }
   const newest = stages.length === 0 ? defaultLimit : soleLimit(stages)
   if (typeof newest === 'number' && sinceMs === undefined) return { ...all, newest }
   const scope = { ...all }
   for (const stage of stages) {
-    if (stage.kind !== 'call' || !(FILTERS.has(stage.name) || stage.name === 'sortby')) break
+    if (stage.kind !== 'call' || !(FILTER_FUNCTIONS.has(stage.name) || stage.name === 'sortby')) break
     const aggregateId = stage.name === '=' && comparedWith(stage, 'aggregateIdentifier')
     if (typeof aggregateId === 'string' && aggregateId !== '') return { ...all, aggregateId }
     narrow(scope, stage)
@@ -34,7 +34,7 @@ function soleLimit([first, ...others]: readonly Term[]): unknown {
   return count?.kind === 'literal' ? count.value : undefined
 }
 
-function narrow(scope: Scope, condition: Term): void {
+function narrow(scope: ScanScope, condition: Term): void {
   if (condition.kind !== 'call') return
   const { name, args } = condition
   if (name === 'and') for (const arg of args) narrow(scope, arg)

@@ -16,7 +16,7 @@ export interface Stage {
 }
 
 /** The functions and operators that can form a filter stage. */
-export const FILTERS: ReadonlySet<string> = new Set(
+export const FILTER_FUNCTIONS: ReadonlySet<string> = new Set(
   '= != <> < <= > >= in contains match and or not'.split(' ')
 )
 const PROJECTIONS = new Set('substring formatdate year month week day hour minute'.split(' '))
@@ -28,12 +28,12 @@ export function compileStage(term: Term, columns: readonly string[], rowsMax: nu
   if (term.kind === 'call') {
     const { name, args } = term
     if (['select', 'sortby', 'groupby'].includes(name)) checkArity(term, ONE_OR_MORE)
-    if (FILTERS.has(name)) return filter(term, columns)
+    if (FILTER_FUNCTIONS.has(name)) return filter(term, columns)
     if (PROJECTIONS.has(name)) return select([term], columns)
     if (AGGREGATES.has(name)) return group({ keys: [], values: [term] }, columns, rowsMax)
     if (name === 'select') return select(args, columns)
     if (name === 'sortby') return sortBy(args, columns)
-    if (name === 'limit') return limit(countOf(term, rowsMax), columns)
+    if (name === 'limit') return limitStage(countOf(term, rowsMax), columns)
     if (name === 'groupby') {
       const [key, ...values] = args as [Term, ...Term[]]
       const keys = key.kind === 'call' && key.name === 'list' && key.args.length > 0 ? key.args : [key]
@@ -44,12 +44,12 @@ export function compileStage(term: Term, columns: readonly string[], rowsMax: nu
   const found = term.kind === 'literal' ? 'a value' : term.name
   throw new QueryError(
     term.at,
-    `expected a condition (${[...FILTERS].join(' ')}) or one of ${stages}, but found ${found}`
+    `expected a condition (${[...FILTER_FUNCTIONS].join(' ')}) or one of ${stages}, but found ${found}`
   )
 }
 
 /** Creates a stage that retains the `count` rows with the highest ids. */
-export function limit(count: number, columns: readonly string[]): Stage {
+export function limitStage(count: number, columns: readonly string[]): Stage {
   return { columns, connect: next => new Limit(count, next) }
 }
 

@@ -27,11 +27,11 @@ export function parseNumber(text: string): Numeric | undefined {
   const [, whole, fraction = '', exponent = '0'] = match
   const scale = fraction.length - Number(exponent)
   if (Math.abs(scale) > DIGITS_MAX) return undefined
-  return numeric(BigInt(whole + fraction) * powerOfTen(Math.max(0, -scale)), Math.max(0, scale))
+  return toNumeric(BigInt(whole + fraction) * powerOfTen(Math.max(0, -scale)), Math.max(0, scale))
 }
 
 /** Returns `units` × 10^−`scale`, as a `number` if the scale is 0 and the value is a safe integer. */
-export function numeric(units: bigint, scale = 0): Numeric {
+export function toNumeric(units: bigint, scale = 0): Numeric {
   return scale === 0 && Number.isSafeInteger(Number(units)) ? Number(units) : new Decimal(units, scale)
 }
 
@@ -43,7 +43,7 @@ export function compareNumbers(left: Numeric, right: Numeric): number {
 
 export function add(left: Numeric, right: Numeric): Numeric {
   const [a, b, scale] = aligned(left, right)
-  return numeric(a + b, scale)
+  return toNumeric(a + b, scale)
 }
 
 export function subtract(left: Numeric, right: Numeric): Numeric {
@@ -52,19 +52,19 @@ export function subtract(left: Numeric, right: Numeric): Numeric {
 
 export function multiply(left: Numeric, right: Numeric): Numeric {
   const [a, b] = [decimal(left), decimal(right)]
-  return numeric(a.units * b.units, a.scale + b.scale)
+  return toNumeric(a.units * b.units, a.scale + b.scale)
 }
 
 /** Divides, rounding half up to the dividend's scale: 7 / 2 is 4, and 7.0 / 2 is 3.5. */
 export function divide(left: Numeric, right: Numeric): Numeric {
   const [a, b] = [decimal(left), decimal(right)]
-  return numeric(quotient(a.units * powerOfTen(b.scale), b.units, 'up'), a.scale)
+  return toNumeric(quotient(a.units * powerOfTen(b.scale), b.units, 'up'), a.scale)
 }
 
 /** Returns the remainder of dividing the integer parts. */
 export function modulo(left: Numeric, right: Numeric): Numeric {
   const [a, b, scale] = aligned(left, right)
-  return numeric((a / powerOfTen(scale)) % (b / powerOfTen(scale)))
+  return toNumeric((a / powerOfTen(scale)) % (b / powerOfTen(scale)))
 }
 
 /** Returns the mean, rounded half down to eight decimal places. */
@@ -75,7 +75,7 @@ export function average(sum: Numeric, count: number): Numeric {
 
 export function withoutTrailingZeros({ units, scale }: Decimal): Numeric {
   for (; scale > 0 && units % 10n === 0n; scale--) units /= 10n
-  return numeric(units, scale)
+  return toNumeric(units, scale)
 }
 
 function quotient(dividend: bigint, divisor: bigint, half: 'up' | 'down'): bigint {

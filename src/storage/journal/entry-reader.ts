@@ -1,13 +1,13 @@
 import assert from 'node:assert'
 import type { LogEntry } from '../log-storage.js'
-import { REPLACE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from '../storage-errors.js'
+import { REPLACE_NODE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './block-format.js'
 import { JournalBlockReader } from './block-reader.js'
+import type { EntryRun } from './entry-run-list.js'
 import type { GroupIndex } from './group-index.js'
 import type { JournalFiles } from './journal-files.js'
 import { decodeEntries } from './record-format.js'
-import type { EntryRun } from './run-list.js'
-import type { TailRing } from './tail-ring.js'
+import type { TailCache } from './tail-cache.js'
 
 /** An inclusive range of log indexes, with a limit on the size of the entry data. */
 export interface EntryRange {
@@ -20,7 +20,7 @@ export interface EntryRange {
 export class EntryReader {
   constructor(
     private readonly files: JournalFiles,
-    private readonly tail: TailRing
+    private readonly tail: TailCache
   ) {}
 
   async read(
@@ -64,7 +64,7 @@ export class EntryReader {
     const found = new JournalBlockReader(run.serial, bytes, start).read(run.position)
     if (found.kind === 'record') return found.bytes
     throw new StorageCorruptionError(
-      `The journal of replication group ${group} is corrupt: ${journalFile.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`
+      `The journal of replication group ${group} is corrupt: ${journalFile.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${RESTORE_ADVICE}. ${REPLACE_NODE_ADVICE}`
     )
   }
 }

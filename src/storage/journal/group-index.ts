@@ -1,6 +1,6 @@
 import type { HardState, LogCheckpoint } from '../log-storage.js'
+import { type EntryRun, EntryRunList, type RecordAddress } from './entry-run-list.js'
 import type { TermRun } from './record-format.js'
-import { type EntryRun, type RecordAddress, RunList } from './run-list.js'
 
 /** The in-memory index of one group's log: the locations and terms of its entries, and its hard state. */
 export class GroupIndex {
@@ -20,7 +20,7 @@ export class GroupIndex {
   isTruncationUnwritten = false
   /** Number of times the log's suffix was truncated. Entries that were read before a truncation may be stale. */
   truncations = 0
-  readonly #runs = new RunList()
+  readonly #runs = new EntryRunList()
   #terms: TermRun[] = []
   #checkpoint: LogCheckpoint
   #lastIndex: number

@@ -1,5 +1,6 @@
 import type { LogCheckpoint } from '../log-storage.js'
-import { REPLACE_ADVICE, RESTORE_ADVICE } from '../storage-errors.js'
+import { REPLACE_NODE_ADVICE, RESTORE_ADVICE } from '../storage-errors.js'
+import type { RecordAddress } from './entry-run-list.js'
 import { GroupIndex } from './group-index.js'
 import type { Manifest, ManifestItem } from './manifest.js'
 import {
@@ -11,7 +12,6 @@ import {
   recordChecksum,
   summarizeEntries
 } from './record-format.js'
-import type { RecordAddress } from './run-list.js'
 
 /**
  * Rebuilds the group indexes by replaying records in write order, and detects groups that have lost a record. Losing a record in the middle
@@ -133,5 +133,5 @@ function missingEntriesMessage(first: number, last: number): string {
 
 function corruptionMessage(group: number, loss: string, where: string | undefined): string {
   const address = where === undefined ? '' : ` (${where})`
-  return `The journal of replication group ${group} is corrupt: ${loss}${address}. Restore this node from a backup. ${RESTORE_ADVICE}. A standalone node can also continue from its event files alone, without the journal and the state store. ${REPLACE_ADVICE}`
+  return `The journal of replication group ${group} is corrupt: ${loss}${address}. Restore this node from a backup. ${RESTORE_ADVICE}. A standalone node can also continue from its event files alone, without the journal and the state store. ${REPLACE_NODE_ADVICE}`
 }

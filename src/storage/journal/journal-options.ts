@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '../../kernel/index.js'
 import type { FileSystem } from '../file-system.js'
-import type { QuickSyncOptions } from './sync-policy.js'
+import type { InlineSyncOptions } from './sync-policy.js'
 
 export interface JournalOptions {
   readonly fs: FileSystem
@@ -21,7 +21,7 @@ export interface JournalOptions {
   /** If a file was not preallocated, it is zero-filled this many bytes ahead of the writes. Default: 256 KiB. */
   readonly fillBytes?: number
   /** Enables fsyncing small writes on the event loop while the disk is fast. If omitted, every fsync runs in the thread pool. */
-  readonly quickSync?: QuickSyncOptions
+  readonly quickSync?: InlineSyncOptions
   /** Generates the identity of a new journal, from 1 to 2^32 - 1. Omit it if no other node depends on this node's log. */
   readonly newIdentity?: () => number
   /** Called once if a write or fsync fails. The content of the files is then unknown, so the process must exit. */

@@ -7,8 +7,8 @@ import type { RecoveredJournal } from './journal-recovery.js'
 import type { JournalRecord, WriteAddress } from './record-format.js'
 import { ReserveFile } from './reserve-file.js'
 import { SyncPolicy } from './sync-policy.js'
-import type { TailRing } from './tail-ring.js'
-import { ManifestWriter, ScratchBuffer, WriteLayout, writeBytesMax } from './write-layout.js'
+import type { TailCache } from './tail-cache.js'
+import { ManifestWriter, ScratchBuffer, WriteEncoder, writeBytesMax } from './write-encoder.js'
 
 /** Larger writes go through the thread pool, because copying them into the page cache would block the event loop. */
 const BLOCKING_WRITE_BYTES = 256 * 1024
@@ -16,7 +16,7 @@ const FILL_BYTES = 256 * 1024
 
 export interface JournalWriterDeps {
   readonly files: JournalFiles
-  readonly tail: TailRing
+  readonly tail: TailCache
   readonly groups: Map<number, GroupIndex>
   /** Groups that have been removed. Any further records for these groups have no effect. */
   readonly removed: ReadonlySet<number>
@@ -96,7 +96,7 @@ export class JournalWriter {
     const file = await this.#fileFor(bytesMax)
     const address = { serial: file.serial, offset: this.#position }
     const memory = { target: this.dependencies.tail.reserve(bytesMax), scratch: this.#scratch }
-    const layout = new WriteLayout(address, memory, this.dependencies.groups)
+    const layout = new WriteEncoder(address, memory, this.dependencies.groups)
     layout.add(manifest)
     if (this.#position === 0 && identity !== undefined) layout.add(identity)
     for (const record of records) layout.add(record)

@@ -10,17 +10,17 @@ import {
 } from '../log-storage.js'
 import { StorageBusyError, StorageCorruptionError, StorageFullError } from '../storage-errors.js'
 import { AppendQueue, PendingBatch } from './append-queue.js'
-import { CarryForward } from './carry-forward.js'
 import { EntryReader } from './entry-reader.js'
-import { FileRetirement } from './file-retirement.js'
+import { FileRecycler } from './file-recycler.js'
 import { GroupIndex } from './group-index.js'
 import { loadOrCreateIdentity } from './identity.js'
+import { JournalCompactor } from './journal-compactor.js'
 import { JournalFiles } from './journal-files.js'
 import type { JournalOptions } from './journal-options.js'
 import { JournalRecovery } from './journal-recovery.js'
 import { JournalWriter } from './journal-writer.js'
 import { JournalRecord, RecordKind } from './record-format.js'
-import { TailRing } from './tail-ring.js'
+import { TailCache } from './tail-cache.js'
 
 export type { JournalOptions }
 
@@ -37,23 +37,23 @@ export class Journal implements LogStorage {
   readonly #files: JournalFiles
   readonly #reader: EntryReader
   readonly #writer: JournalWriter
-  readonly #retirement: FileRetirement
-  readonly #carry: CarryForward
+  readonly #retirement: FileRecycler
+  readonly #carry: JournalCompactor
   readonly #queue: AppendQueue
-  /** Tasks to run between writes: at most one for `CarryForward`, and one for each caller of `beginErasure`. */
+  /** Tasks to run between writes: at most one for `JournalCompactor`, and one for each caller of `beginErasure`. */
   readonly #tasks: (() => Promise<void>)[] = []
   #writing: Promise<void> | undefined
   #isClosed = false
   #batches = 0
 
   constructor(private readonly options: JournalOptions) {
-    const tail = new TailRing(options.tailBytesMax ?? TAIL_BYTES_MAX)
+    const tail = new TailCache(options.tailBytesMax ?? TAIL_BYTES_MAX)
     const groups = this.#groups
     this.#files = new JournalFiles(options)
     this.#reader = new EntryReader(this.#files, tail)
     this.#writer = new JournalWriter(options, { files: this.#files, tail, groups, removed: this.#removed })
-    this.#retirement = new FileRetirement(this.#files, groups, this.#writer)
-    this.#carry = new CarryForward({
+    this.#retirement = new FileRecycler(this.#files, groups, this.#writer)
+    this.#carry = new JournalCompactor({
       ...options,
       files: this.#files,
       groups,
@@ -155,7 +155,7 @@ export class Journal implements LogStorage {
     const index = group === undefined ? undefined : this.#groups.get(group)
     const last = await this.#betweenWrites(async () => index?.lastIndex ?? 0)
     let firstClean: number | undefined
-    // Wait until the entries to be erased have been dropped. Until then, carry-forward could copy them into the new file.
+    // Wait until the entries to be erased have been dropped. Until then, compaction could copy them into the new file.
     const rollOverToCleanFile = async () => {
       const isPresent = index !== undefined && index === this.#groups.get(group!)
       if (firstClean !== undefined || (isPresent && index.hasLiveEntriesUpTo(last))) return

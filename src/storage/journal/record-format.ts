@@ -107,7 +107,7 @@ export class JournalRecord {
 }
 
 /** The fields of a record that depend on its position in the journal. */
-export interface RecordContext {
+export interface RecordPlacement {
   /** Checksum of the group's previous record. */
   readonly previous: number
   readonly write: WriteAddress
@@ -118,7 +118,7 @@ export interface RecordContext {
 /** Encodes a record into `target`, which must be exactly `record.bytes` long. */
 export function encodeRecord(
   record: JournalRecord,
-  { previous, write, lastIndex }: RecordContext,
+  { previous, write, lastIndex }: RecordPlacement,
   target: Buffer
 ): Buffer {
   target[0] = record.kind

@@ -1,7 +1,7 @@
 import type { OpenFile } from '../file-system.js'
 
 /** Options for fsyncing small writes directly on the event loop. */
-export interface QuickSyncOptions {
+export interface InlineSyncOptions {
   /** After an fsync that takes longer than this, fsyncs move to the thread pool for a while (`myelin.journal.quick-sync-limit`). */
   readonly limitMs: number
   /** Returns monotonic time in milliseconds. */
@@ -26,7 +26,7 @@ export class SyncPolicy {
   #cooldownUntilMs = Number.NEGATIVE_INFINITY
   #consecutiveSlowSyncs = 0
 
-  constructor(private readonly quick: QuickSyncOptions | undefined) {}
+  constructor(private readonly quick: InlineSyncOptions | undefined) {}
 
   async sync(file: OpenFile, bytes: number): Promise<void> {
     const { quick } = this

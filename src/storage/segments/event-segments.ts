@@ -9,7 +9,7 @@ import { encodeFooter } from './format/segment-footer.js'
 import { SegmentRetention } from './lifecycle/segment-retention.js'
 import { SegmentVersions } from './lifecycle/segment-versions.js'
 import { BlockReader } from './read/block-reader.js'
-import { EventCursor, type EventSource } from './read/event-cursor.js'
+import { EventCursor, type SegmentReadDeps } from './read/event-cursor.js'
 import { IndexedReader } from './read/indexed-reader.js'
 import { scanSealedSegment } from './read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions, SegmentRecovery } from './recovery/segment-recovery.js'
@@ -62,7 +62,7 @@ export class EventSegments {
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
   readonly #blocks: BlockReader
-  readonly #source: EventSource
+  readonly #source: SegmentReadDeps
   readonly #points: IndexedReader
   readonly #headers = new RecordHeaderEncoder()
   readonly #frameHeaders = new RunningChecksum()

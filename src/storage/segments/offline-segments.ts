@@ -8,14 +8,14 @@ import { matchesManifest } from './recovery/segment-identity.js'
 import { findUncheckpointedTransactions } from './recovery/uncheckpointed-transactions.js'
 import { findCorruption } from './repair/corruption-scan.js'
 import { LocalRecordSource } from './repair/record-source.js'
-import { ByteWindow, walkRecords } from './repair/record-walk.js'
+import { ReadAheadBuffer, walkRecords } from './repair/record-walk.js'
 import { rebuildSegment, repairOfflineFile } from './repair/segment-repair.js'
 import { parseSegmentFileName, segmentPath } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
 import { createExactReader, decodeTrailerSummary, verifySegment } from './segment-summary.js'
 import type {
   ManifestEntry,
-  QuarantineFile,
+  QuarantineFileFn,
   RecordSource,
   SegmentCheckpoint,
   SegmentDirectory,
@@ -101,7 +101,7 @@ export class OfflineSegments {
     {
       sources,
       quarantineFile
-    }: { readonly sources: readonly RecordSource[]; readonly quarantineFile: QuarantineFile }
+    }: { readonly sources: readonly RecordSource[]; readonly quarantineFile: QuarantineFileFn }
   ): Promise<void> {
     const { fs, directory, suffix } = this.location
     for (const expected of summaries.filter(({ dataLength, isDropped }) => dataLength > 0 && !isDropped)) {
@@ -180,7 +180,7 @@ export async function readTransactionStamp(
   { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number },
   token: number
 ): Promise<TransactionStamp | undefined> {
-  const window = new ByteWindow((offset, length) => source.records(firstToken, offset, length))
+  const window = new ReadAheadBuffer((offset, length) => source.records(firstToken, offset, length))
   const limit = { position: Number.POSITIVE_INFINITY, token: nextToken }
   for await (const { end, header } of walkRecords(window, { position: 0, token: firstToken }, limit)) {
     if (end.token <= token) continue

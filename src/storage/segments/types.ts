@@ -153,7 +153,7 @@ export interface RepairCoordinator {
 }
 
 /** Maximum `length` for one call to `RecordSource.records`. */
-export const RECORDS_BYTES_MAX = 256 * 1024
+export const RECORD_READ_BYTES_MAX = 256 * 1024
 
 /**
  * Provides raw records by token, regardless of segment boundaries. The data is not verified. A source returns an empty buffer if it lacks
@@ -186,4 +186,4 @@ export interface LostFrames {
 }
 
 /** Moves a file that does not belong to this replica into quarantine. */
-export type QuarantineFile = (path: string) => Promise<void>
+export type QuarantineFileFn = (path: string) => Promise<void>

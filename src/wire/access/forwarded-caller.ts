@@ -3,14 +3,14 @@ import type { AccessGate, Identity } from './access-gate.js'
 import { ALL_RIGHTS, type AuthorizedCall, CallRights, NO_RIGHTS } from './call-rights.js'
 
 /** Maximum size of an encoded caller identity. Nodes of every version close the connection if they receive a larger one. */
-export const CALLER_BYTES_MAX = 4096
+export const ENCODED_CALLER_BYTES_MAX = 4096
 
 const ENCODED_ANONYMOUS = serializeIdentity(NO_RIGHTS.identity)
 const encoded = new WeakMap<Identity, string>()
 
 /**
  * Encodes the caller's `Identity` as JSON, without secrets, for a forwarded call. Returns an empty string if access control is disabled. If
- * the result would exceed `CALLER_BYTES_MAX`, only the roles for the call's context are included. Forwarding can therefore reduce a
+ * the result would exceed `ENCODED_CALLER_BYTES_MAX`, only the roles for the call's context are included. Forwarding can therefore reduce a
  * caller's rights, but never extend them.
  */
 export function encodeCaller({
@@ -71,5 +71,5 @@ function serializeIdentity({ id, name, roles }: Identity): string {
 }
 
 function fits(text: string): boolean {
-  return Buffer.byteLength(text) <= CALLER_BYTES_MAX
+  return Buffer.byteLength(text) <= ENCODED_CALLER_BYTES_MAX
 }

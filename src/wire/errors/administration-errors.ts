@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
+import { type ErrorDescription, UNUSED_CODE_REMEDY } from './error-description.js'
 
 /** Errors about nodes, contexts, replication groups, applications and users. */
 export const ADMINISTRATION_ERRORS = {
@@ -68,14 +68,14 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'The license does not cover the operation.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2101': {
     name: 'NOT_RUNNING_IN_CLUSTER',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     summary: 'The operation requires a cluster, and this node does not belong to one.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2107': {
     name: 'REPLICATION_GROUP_UPDATE_IN_PROGRESS',
@@ -96,21 +96,21 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'Clustering is not allowed on this server.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2302': {
     name: 'REPLICATION_GROUP_CREATION_NOT_ALLOWED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'Creating replication groups is not allowed on this server.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2303': {
     name: 'NOT_SUPPORTED_IN_DEVELOPMENT',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'The operation is not available in development mode.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2304': {
     name: 'CANNOT_DELETE_INTERNAL_CONTEXT',
@@ -124,7 +124,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'The cluster has reached its maximum number of nodes.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2306': {
     name: 'ALREADY_MEMBER_OF_CLUSTER',

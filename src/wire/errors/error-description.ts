@@ -11,5 +11,5 @@ export interface ErrorDescription {
   readonly remedy: string
 }
 
-export const NEVER_RAISED =
+export const UNUSED_CODE_REMEDY =
   'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'

@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
+import { type ErrorDescription, UNUSED_CODE_REMEDY } from './error-description.js'
 
 /** Errors about appending, reading, searching and scheduling events. */
 export const EVENT_ERRORS = {
@@ -43,7 +43,7 @@ export const EVENT_ERRORS = {
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
     summary: 'The event rate exceeds the limit of the context.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-3004': {
     name: 'EVENT_REJECTED_BY_INTERCEPTOR',

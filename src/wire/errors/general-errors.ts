@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
+import { type ErrorDescription, UNUSED_CODE_REMEDY } from './error-description.js'
 
 /** Errors about access control, limits, instructions and plugins. */
 export const GENERAL_ERRORS = {
@@ -57,14 +57,14 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     summary: 'No plugin with this name and version exists.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-2701': {
     name: 'INVALID_PLUGIN_CONFIGURATION',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     summary: 'The plugin rejected its configuration.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-6100': {
     name: 'EXCEPTION_IN_INTERCEPTOR',
@@ -78,14 +78,14 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
     summary: 'The events were stored, but a post-commit hook of a plugin failed.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-9301': {
     name: 'PLUGINS_DISABLED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary: 'Plugins are disabled on this server.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-11000': {
     name: 'INSTRUCTION_TIMEOUT',
@@ -99,6 +99,6 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 202,
     summary: 'The client acknowledged an instruction but cannot report its result.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   }
 } as const satisfies Record<string, ErrorDescription>

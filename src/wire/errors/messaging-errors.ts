@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
+import { type ErrorDescription, UNUSED_CODE_REMEDY } from './error-description.js'
 
 /** Errors about commands, queries and event processors. */
 export const MESSAGING_ERRORS = {
@@ -78,7 +78,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     summary: 'The query could not be dispatched to a handler.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-5004': {
     name: 'QUERY_REJECTED_BY_INTERCEPTOR',

@@ -1,5 +1,5 @@
 import { GrpcStatus } from '../grpc-status.js'
-import { type ErrorDescription, NEVER_RAISED } from './error-description.js'
+import { type ErrorDescription, UNUSED_CODE_REMEDY } from './error-description.js'
 
 /** Errors about storage, backups and replication. */
 export const STORAGE_ERRORS = {
@@ -55,21 +55,21 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary: 'An index could not be written.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-9102': {
     name: 'DIRECTORY_CREATION_FAILED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary: 'A data directory could not be created.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-9200': {
     name: 'VALIDATION_FAILED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary: 'Stored data failed validation at startup.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-9500': {
     name: 'INTERRUPTED',
@@ -83,7 +83,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary: 'The transaction was rolled back and nothing was stored.',
-    remedy: NEVER_RAISED
+    remedy: UNUSED_CODE_REMEDY
   },
   'AXONIQ-10001': {
     name: 'SERVER_TOO_SLOW',

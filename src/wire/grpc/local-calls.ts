@@ -28,4 +28,4 @@ export const LocalCalls = token<LocalCalls>('wire/LocalCalls@1')
  * An extension point through which a plugin exposes its gRPC methods as HTTP routes. The `rest-messages` plugin serves these routes, so
  * they exist only on nodes that run it.
  */
-export const LocalCallRoutes = token<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')
+export const RestRouteFactory = token<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')

@@ -31,7 +31,11 @@ export function unaryMethod(
 }
 
 /** Creates a server-streaming method from a handler that returns a finite list of messages, which are sent with backpressure. */
-export function listMethod(path: string, handler: ListHandler, options: MethodOptions = {}): StreamMethod {
+export function listStreamMethod(
+  path: string,
+  handler: ListHandler,
+  options: MethodOptions = {}
+): StreamMethod {
   return { ...options, kind: 'serverStream', path, open: call => new ListResponder(call, handler) }
 }
 

@@ -91,12 +91,12 @@ export interface StreamMethod extends MethodBase {
   /** Whether the response stream is unbounded. Such a stream fails when its route changes, so that the client reopens it. */
   readonly isEndless?: boolean
   /** Creates a tracker for the final responses of an unbounded stream. Called once per call, on the node that the client connected to. */
-  finalAnswers?(): FinalResponses
+  finalAnswers?(): FinalResponseTracker
   open(call: StreamCall): StreamListener
 }
 
 /** Tracks the responses that a client must receive before its stream fails. They are sent even if the serving node is lost. */
-export interface FinalResponses {
+export interface FinalResponseTracker {
   /** Observes each response that is sent to the client. */
   note(response: Buffer): void
   due(): Buffer[]

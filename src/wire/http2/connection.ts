@@ -6,9 +6,9 @@ import { KeepaliveMonitor, type LivenessOptions } from './keepalive-monitor.js'
 import type { MemoryConsumer } from './memory-budget.js'
 import {
   ConnectionError,
-  ErrorCode,
   Flag,
   FrameType,
+  Http2ErrorCode,
   INITIAL_WINDOW_BYTES,
   protocolError,
   WINDOW_BYTES_MAX
@@ -80,7 +80,7 @@ export class Http2Connection implements MemoryConsumer {
   /** Closes the connection with ENHANCE_YOUR_CALM to free its memory. */
   evict(): void {
     const message = 'open calls and unread responses use too much memory'
-    if (!this.#isClosed) this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
+    if (!this.#isClosed) this.#fail(new ConnectionError(Http2ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
 
   /** Processes bytes read from the socket. On a protocol violation, sends GOAWAY and closes the connection. */
@@ -143,12 +143,12 @@ export class Http2Connection implements MemoryConsumer {
   drain(): void {
     if (this.#isClosed || this.#isDraining) return
     this.#isDraining = true
-    this.#goAway(WINDOW_BYTES_MAX, ErrorCode.NO_ERROR, '')
+    this.#goAway(WINDOW_BYTES_MAX, Http2ErrorCode.NO_ERROR, '')
     // The client may send more requests before it receives GOAWAY. Wait one round trip so that they are still served.
     const end = () => {
       if (this.#isClosed) return
       this.#streams.lastIdMax = this.#streams.lastId
-      this.#goAway(this.#streams.lastId, ErrorCode.NO_ERROR, '')
+      this.#goAway(this.#streams.lastId, Http2ErrorCode.NO_ERROR, '')
       this.#isDrained = true
       this.#endIfDrained()
     }
@@ -219,7 +219,7 @@ export class Http2Connection implements MemoryConsumer {
     this.scheduler.windowBytes += increment
     if (increment === 0) throw protocolError('the flow-control window increment must not be 0')
     if (this.scheduler.windowBytes > WINDOW_BYTES_MAX)
-      throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
+      throw new ConnectionError(Http2ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
     this.scheduler.run()
   }
 
@@ -252,7 +252,7 @@ export class Http2Connection implements MemoryConsumer {
     this.#close(reason)
   }
 
-  #goAway(lastId: number, code: ErrorCode, reason: string): void {
+  #goAway(lastId: number, code: Http2ErrorCode, reason: string): void {
     const at = this.#output.begin(8 + reason.length, FrameType.GOAWAY, 0, 0)
     const { bytes } = this.#output
     bytes.writeUInt32BE(lastId, at)
@@ -276,7 +276,7 @@ export class Http2Connection implements MemoryConsumer {
 
 function frameSizeError({ type, from, to }: Frame): ConnectionError {
   return new ConnectionError(
-    ErrorCode.FRAME_SIZE_ERROR,
+    Http2ErrorCode.FRAME_SIZE_ERROR,
     `invalid length ${to - from} for a frame of type ${type}`
   )
 }

@@ -1,5 +1,5 @@
 import { FLOOD_LIMITS, type FloodKind } from './limits.js'
-import { ConnectionError, ErrorCode } from './protocol.js'
+import { ConnectionError, Http2ErrorCode } from './protocol.js'
 
 interface Bucket {
   spent: number
@@ -22,7 +22,8 @@ export class FloodGuard {
       const nowMs = this.nowMs()
       bucket.spent = Math.max(0, bucket.spent - ((nowMs - bucket.sinceMs) / 1000) * perSecond)
       bucket.sinceMs = nowMs
-      if (bucket.spent > burst) throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, MESSAGES[kind], kind)
+      if (bucket.spent > burst)
+        throw new ConnectionError(Http2ErrorCode.ENHANCE_YOUR_CALM, MESSAGES[kind], kind)
     }
   }
 }

@@ -1,8 +1,8 @@
 import {
   ConnectionError,
-  ErrorCode,
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
+  Http2ErrorCode,
   PREFACE,
   protocolError
 } from './protocol.js'
@@ -110,7 +110,7 @@ export class FrameReader implements Frame {
     const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
     if (length > FRAME_BYTES_MAX)
       throw new ConnectionError(
-        ErrorCode.FRAME_SIZE_ERROR,
+        Http2ErrorCode.FRAME_SIZE_ERROR,
         `frame length ${length} exceeds the maximum of ${FRAME_BYTES_MAX} bytes`
       )
     this.type = bytes[at + 3]!

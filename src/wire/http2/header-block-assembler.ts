@@ -1,4 +1,4 @@
-import { ConnectionError, ErrorCode, Flag } from './protocol.js'
+import { ConnectionError, Flag, Http2ErrorCode } from './protocol.js'
 
 const EMPTY: Buffer = Buffer.alloc(0)
 /** Maximum number of frames in one header block. Only an attacker sends more. */
@@ -33,7 +33,7 @@ export class HeaderBlockAssembler {
   /** Adds a CONTINUATION frame. Returns the complete block if the frame has END_HEADERS. */
   continue(streamId: number, flags: number, fragment: Buffer): Buffer | undefined {
     if (streamId !== this.#streamId || streamId === 0)
-      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'unexpected CONTINUATION frame')
+      throw new ConnectionError(Http2ErrorCode.PROTOCOL_ERROR, 'unexpected CONTINUATION frame')
     this.#add(fragment)
     if ((flags & Flag.END_HEADERS) === 0) return undefined
     const block = this.#bytes
@@ -46,7 +46,7 @@ export class HeaderBlockAssembler {
     this.#frames++
     if (this.#bytes.length + fragment.length > this.bytesMax || this.#frames > FRAMES_MAX)
       throw new ConnectionError(
-        ErrorCode.ENHANCE_YOUR_CALM,
+        Http2ErrorCode.ENHANCE_YOUR_CALM,
         'the header block is too large or has too many frames',
         'headers'
       )

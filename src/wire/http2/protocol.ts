@@ -20,7 +20,7 @@ export const FrameType = {
 export const Flag = { ACK: 0x1, END_STREAM: 0x1, END_HEADERS: 0x4, PADDED: 0x8, PRIORITY: 0x20 } as const
 
 /** Error codes for RST_STREAM and GOAWAY (RFC 9113 §7). */
-export const ErrorCode = {
+export const Http2ErrorCode = {
   NO_ERROR: 0,
   PROTOCOL_ERROR: 1,
   INTERNAL_ERROR: 2,
@@ -33,7 +33,7 @@ export const ErrorCode = {
   COMPRESSION_ERROR: 9,
   ENHANCE_YOUR_CALM: 11
 } as const
-export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode]
+export type Http2ErrorCode = (typeof Http2ErrorCode)[keyof typeof Http2ErrorCode]
 
 /** Setting identifiers (RFC 9113 §6.5.2). */
 export const Setting = {
@@ -57,7 +57,7 @@ export class ConnectionError extends Error {
   override readonly name = 'ConnectionError'
 
   constructor(
-    readonly code: ErrorCode,
+    readonly code: Http2ErrorCode,
     message: string,
     readonly reason: ConnectionCloseReason = 'protocol'
   ) {
@@ -66,5 +66,5 @@ export class ConnectionError extends Error {
 }
 
 export function protocolError(message: string): ConnectionError {
-  return new ConnectionError(ErrorCode.PROTOCOL_ERROR, message)
+  return new ConnectionError(Http2ErrorCode.PROTOCOL_ERROR, message)
 }

@@ -5,7 +5,7 @@ import type { Http2Limits } from './limits.js'
 import { areRegularFields, RequestHead } from './request-head.js'
 
 /** The default SETTINGS_HEADER_TABLE_SIZE, which this server does not change. */
-export const TABLE_BYTES_MAX = 4096
+export const HPACK_TABLE_BYTES_MAX = 4096
 
 /** The result of decoding a header block: request headers, trailers, or the reason why the block is unacceptable. */
 export type DecodedHeaders = RequestHead | 'trailers' | 'malformed' | 'tooLarge'
@@ -16,7 +16,7 @@ export class RequestHeaderDecoder {
   readonly #cache = new HeaderBlockCache()
 
   constructor(private readonly limits: Http2Limits) {
-    this.#decoder = new FieldDecoder(TABLE_BYTES_MAX, limits.headerFieldsMax)
+    this.#decoder = new FieldDecoder(HPACK_TABLE_BYTES_MAX, limits.headerFieldsMax)
   }
 
   read(bytes: Buffer, from: number, to: number): DecodedHeaders {

@@ -3,9 +3,9 @@ import type { FrameWriter } from './frame-writer.js'
 import type { Http2Limits } from './limits.js'
 import {
   ConnectionError,
-  ErrorCode,
   FRAME_BYTES_MAX,
   FrameType,
+  Http2ErrorCode,
   Setting,
   WINDOW_BYTES_MAX
 } from './protocol.js'
@@ -32,7 +32,7 @@ export function writeSettings(output: FrameWriter, limits: Http2Limits): void {
 /** Validates the client's SETTINGS and applies those that affect sending (RFC 9113 §6.5.2). */
 export function applySettings({ bytes, from, to }: Frame, scheduler: SendScheduler): void {
   if ((to - from) % SETTING_BYTES !== 0)
-    throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, `invalid SETTINGS frame length ${to - from}`)
+    throw new ConnectionError(Http2ErrorCode.FRAME_SIZE_ERROR, `invalid SETTINGS frame length ${to - from}`)
   for (let at = from; at < to; at += SETTING_BYTES) {
     const value = bytes.readUInt32BE(at + 2)
     switch (bytes.readUInt16BE(at)) {
@@ -44,7 +44,7 @@ export function applySettings({ bytes, from, to }: Frame, scheduler: SendSchedul
         break
       case Setting.INITIAL_WINDOW_SIZE:
         if (value > WINDOW_BYTES_MAX)
-          throw invalidSetting('INITIAL_WINDOW_SIZE', value, ErrorCode.FLOW_CONTROL_ERROR)
+          throw invalidSetting('INITIAL_WINDOW_SIZE', value, Http2ErrorCode.FLOW_CONTROL_ERROR)
         scheduler.streamWindowBytes = value
         break
       case Setting.MAX_FRAME_SIZE:
@@ -58,7 +58,7 @@ export function applySettings({ bytes, from, to }: Frame, scheduler: SendSchedul
 function invalidSetting(
   name: keyof typeof Setting,
   value: number,
-  code: ErrorCode = ErrorCode.PROTOCOL_ERROR
+  code: Http2ErrorCode = Http2ErrorCode.PROTOCOL_ERROR
 ): ConnectionError {
   return new ConnectionError(code, `invalid value ${value} for setting ${name}`)
 }

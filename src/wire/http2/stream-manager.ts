@@ -4,12 +4,12 @@ import type { Frame } from './frame-reader.js'
 import { HeaderBlockAssembler } from './header-block-assembler.js'
 import type { Http2Limits } from './limits.js'
 import type { MemoryBudget } from './memory-budget.js'
-import { ConnectionError, ErrorCode, Flag, FrameType, protocolError } from './protocol.js'
+import { ConnectionError, Flag, FrameType, Http2ErrorCode, protocolError } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import type { RequestHead } from './request-head.js'
 import { type DecodedHeaders, RequestHeaderDecoder } from './request-header-decoder.js'
 import type { SendScheduler } from './send-scheduler.js'
-import { Http2Stream, type StreamOwner } from './stream.js'
+import { Http2Stream, type Http2StreamOwner } from './stream.js'
 
 export interface RequestHandler {
   /** Called when the headers of a request have arrived. Set `stream.listener` to receive the body. */
@@ -31,7 +31,7 @@ const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
 const ENDED_MAX = 32
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
-export class StreamManager implements StreamOwner {
+export class StreamManager implements Http2StreamOwner {
   readonly streams = new Map<number, Http2Stream>()
   /** After GOAWAY, streams with a higher identifier are refused (RFC 9113 §6.8). */
   lastIdMax = 2 ** 31 - 1
@@ -90,14 +90,14 @@ export class StreamManager implements StreamOwner {
     const hasEnded = (flags & Flag.END_STREAM) !== 0
     if (!this.#received.consume(to - from))
       throw new ConnectionError(
-        ErrorCode.FLOW_CONTROL_ERROR,
+        Http2ErrorCode.FLOW_CONTROL_ERROR,
         'the client exceeded the connection flow-control window'
       )
     this.#stripPadding(frame)
     const stream = this.streams.get(streamId)
     if (stream === undefined) this.#onClosedStream(streamId)
-    else if (stream.hasEnded) this.#streamError(stream, ErrorCode.STREAM_CLOSED)
-    else if (!stream.received.consume(to - from)) this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR)
+    else if (stream.hasEnded) this.#streamError(stream, Http2ErrorCode.STREAM_CLOSED)
+    else if (!stream.received.consume(to - from)) this.#streamError(stream, Http2ErrorCode.FLOW_CONTROL_ERROR)
     else if (!stream.hasReceivedData && this.options.memory.isExhausted(this.memoryBytes))
       this.#refuseForMemory(stream)
     else {
@@ -114,7 +114,7 @@ export class StreamManager implements StreamOwner {
   /** Handles a RST_STREAM frame (RFC 9113 §6.4). */
   resetByClient({ streamId, from, to }: Frame): void {
     if (to - from !== 4)
-      throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, 'a RST_STREAM frame must be 4 bytes long')
+      throw new ConnectionError(Http2ErrorCode.FRAME_SIZE_ERROR, 'a RST_STREAM frame must be 4 bytes long')
     this.checkNotIdle(streamId)
     const stream = this.streams.get(streamId)
     if (stream === undefined) return
@@ -129,15 +129,15 @@ export class StreamManager implements StreamOwner {
     this.checkNotIdle(streamId)
     const stream = this.streams.get(streamId)
     if (stream === undefined) return
-    if (bytes === 0) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
-    else if (!stream.adjustWindow(bytes)) this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR)
+    if (bytes === 0) this.#streamError(stream, Http2ErrorCode.PROTOCOL_ERROR)
+    else if (!stream.adjustWindow(bytes)) this.#streamError(stream, Http2ErrorCode.FLOW_CONTROL_ERROR)
   }
 
   /** Applies a change of SETTINGS_INITIAL_WINDOW_SIZE to all stream windows, which may become negative (RFC 9113 §6.9.2). */
   adjustAllWindows(bytes: number): void {
     for (const stream of this.streams.values())
       if (!stream.adjustWindow(bytes))
-        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
+        throw new ConnectionError(Http2ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
   }
 
   /** Throws if the stream is idle. Only HEADERS and PRIORITY frames are allowed on an idle stream (RFC 9113 §5.1). */
@@ -175,7 +175,7 @@ export class StreamManager implements StreamOwner {
     this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
   }
 
-  reset(streamId: number, code: ErrorCode): undefined {
+  reset(streamId: number, code: Http2ErrorCode): undefined {
     this.scheduler.output.uint32Frame(FrameType.RST_STREAM, streamId, code)
   }
 
@@ -190,15 +190,17 @@ export class StreamManager implements StreamOwner {
     else if (streamId > this.lastId) this.#open(streamId, headers, hasEnded)
     else if (headers === 'trailers') this.#onClosedStream(streamId)
     else {
-      const code = this.#ended.includes(streamId) ? ErrorCode.STREAM_CLOSED : ErrorCode.PROTOCOL_ERROR
+      const code = this.#ended.includes(streamId)
+        ? Http2ErrorCode.STREAM_CLOSED
+        : Http2ErrorCode.PROTOCOL_ERROR
       throw new ConnectionError(code, `received request headers on closed stream ${streamId}`)
     }
   }
 
   /** Handles trailers, which must end the request (RFC 9113 §8.1). */
   #trailers(stream: Http2Stream, headers: DecodedHeaders, hasEnded: boolean): void {
-    if (stream.hasEnded) this.#streamError(stream, ErrorCode.STREAM_CLOSED)
-    else if (headers !== 'trailers' || !hasEnded) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+    if (stream.hasEnded) this.#streamError(stream, Http2ErrorCode.STREAM_CLOSED)
+    else if (headers !== 'trailers' || !hasEnded) this.#streamError(stream, Http2ErrorCode.PROTOCOL_ERROR)
     else {
       stream.hasEnded = true
       this.#end(stream)
@@ -222,15 +224,15 @@ export class StreamManager implements StreamOwner {
     if (headers === 'tooLarge') {
       this.#reject(streamId, 'headers')
       this.scheduler.headers(streamId, Flag.END_HEADERS | Flag.END_STREAM, HEADERS_TOO_LARGE)
-      if (!hasEnded) this.reset(streamId, ErrorCode.NO_ERROR)
+      if (!hasEnded) this.reset(streamId, Http2ErrorCode.NO_ERROR)
       return undefined
     }
-    if (typeof headers === 'string') return this.#reject(streamId, 'malformed', ErrorCode.PROTOCOL_ERROR)
-    if (streamId > this.lastIdMax) return this.reset(streamId, ErrorCode.REFUSED_STREAM)
+    if (typeof headers === 'string') return this.#reject(streamId, 'malformed', Http2ErrorCode.PROTOCOL_ERROR)
+    if (streamId > this.lastIdMax) return this.reset(streamId, Http2ErrorCode.REFUSED_STREAM)
     if (this.streams.size + this.#abandoned >= limits.streamsMax)
-      return this.#reject(streamId, 'tooMany', ErrorCode.REFUSED_STREAM)
+      return this.#reject(streamId, 'tooMany', Http2ErrorCode.REFUSED_STREAM)
     const memoryBytes = memory.admit(headers.bytes, this.memoryBytes)
-    if (memoryBytes === 0) return this.#reject(streamId, 'memory', ErrorCode.REFUSED_STREAM)
+    if (memoryBytes === 0) return this.#reject(streamId, 'memory', Http2ErrorCode.REFUSED_STREAM)
     this.memoryBytes += memoryBytes
     const stream = new Http2Stream(streamId, this, limits.streamWindowBytes)
     stream.expectedBytes = headers.contentLength
@@ -244,7 +246,7 @@ export class StreamManager implements StreamOwner {
     if (stream.expectedBytes >= 0) {
       // A body that is longer than its `content-length` is malformed (RFC 9113 §8.1.1).
       if (length > stream.expectedBytes) {
-        this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+        this.#streamError(stream, Http2ErrorCode.PROTOCOL_ERROR)
         return
       }
       stream.expectedBytes -= length
@@ -255,7 +257,7 @@ export class StreamManager implements StreamOwner {
   #end(stream: Http2Stream): void {
     if (stream.isClosed) return
     if (stream.expectedBytes > 0) {
-      this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+      this.#streamError(stream, Http2ErrorCode.PROTOCOL_ERROR)
       return
     }
     this.#remember(stream.id)
@@ -263,7 +265,7 @@ export class StreamManager implements StreamOwner {
   }
 
   /** Handles a stream error (RFC 9113 §5.4.2). */
-  #streamError(stream: Http2Stream, code: ErrorCode): void {
+  #streamError(stream: Http2Stream, code: Http2ErrorCode): void {
     this.floodGuard.charge('resets')
     this.reset(stream.id, code)
     stream.abort()
@@ -271,11 +273,11 @@ export class StreamManager implements StreamOwner {
 
   /** Refuses a stream because memory ran out after its headers arrived. None of its body was processed, so the client can safely retry. */
   #refuseForMemory(stream: Http2Stream): void {
-    this.#reject(stream.id, 'memory', ErrorCode.REFUSED_STREAM)
+    this.#reject(stream.id, 'memory', Http2ErrorCode.REFUSED_STREAM)
     stream.abort()
   }
 
-  #reject(streamId: number, reason: RefusalReason, code?: ErrorCode): undefined {
+  #reject(streamId: number, reason: RefusalReason, code?: Http2ErrorCode): undefined {
     this.options.counters.refused[reason]++
     this.floodGuard.charge('resets')
     if (code !== undefined) this.reset(streamId, code)
@@ -287,7 +289,7 @@ export class StreamManager implements StreamOwner {
    */
   #onClosedStream(streamId: number): void {
     this.checkNotIdle(streamId)
-    if (this.#ended.includes(streamId)) this.#reject(streamId, 'malformed', ErrorCode.STREAM_CLOSED)
+    if (this.#ended.includes(streamId)) this.#reject(streamId, 'malformed', Http2ErrorCode.STREAM_CLOSED)
     else this.floodGuard.charge('idleFrames')
   }
 
@@ -314,7 +316,7 @@ export class StreamManager implements StreamOwner {
 /** Validates the priority fields of a frame, which are otherwise ignored (RFC 9113 §5.3.2 and §6.3). */
 export function checkPriority({ streamId, bytes }: Frame, from: number, to: number): void {
   if (to - from < 5)
-    throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, 'the priority fields must be 5 bytes long')
+    throw new ConnectionError(Http2ErrorCode.FRAME_SIZE_ERROR, 'the priority fields must be 5 bytes long')
   if ((bytes.readUInt32BE(from) & 0x7fffffff) === streamId)
     throw protocolError(`stream ${streamId} depends on itself`)
 }

@@ -1,11 +1,11 @@
 import type { FieldBlock } from './hpack/encoder-table.js'
-import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, WINDOW_BYTES_MAX } from './protocol.js'
+import { Flag, FRAME_BYTES_MAX, FrameType, Http2ErrorCode, WINDOW_BYTES_MAX } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import { SendQueue } from './send-queue.js'
 import { copyBytes, type SchedulableStream, type SendScheduler } from './send-scheduler.js'
 
 /** Receives what a client sends on one stream. No data follows `onEnd`, and nothing at all follows `onAbort`. */
-export interface StreamListener {
+export interface Http2StreamListener {
   /** Delivers a chunk of the body as the range [`from`, `to`) of `bytes`. The buffer is never overwritten. */
   onData(bytes: Buffer, from: number, to: number): void
   /** Called when the client has sent END_STREAM. */
@@ -20,7 +20,7 @@ export interface StreamListener {
 }
 
 /** What a stream needs from its connection. */
-export interface StreamOwner {
+export interface Http2StreamOwner {
   readonly scheduler: SendScheduler
   /** Called when the stream has closed on both sides or was reset. */
   onStreamClosed(stream: Http2Stream): void
@@ -28,7 +28,7 @@ export interface StreamOwner {
   onMemoryChange(stream: Http2Stream, changeBytes: number): boolean
   /** Reports a change in the number of received bytes that are buffered for a paused listener. */
   onHeldBytesChange(stream: Http2Stream, changeBytes: number): void
-  reset(streamId: number, code: ErrorCode): void
+  reset(streamId: number, code: Http2ErrorCode): void
   /** Reports a change in the number of closed streams whose handlers are still running. */
   onAbandonedChange(change: 1 | -1): void
 }
@@ -37,7 +37,7 @@ const END_OF_DATA = Buffer.alloc(0)
 
 /** One HTTP/2 stream: a request and its response (RFC 9113 §5.1). */
 export class Http2Stream implements SchedulableStream {
-  listener: StreamListener | undefined
+  listener: Http2StreamListener | undefined
   /** Whether the client has finished sending. */
   hasEnded = false
   /** Whether the response is complete or the stream was reset, so that nothing more is sent. */
@@ -61,7 +61,7 @@ export class Http2Stream implements SchedulableStream {
 
   constructor(
     readonly id: number,
-    private readonly owner: StreamOwner,
+    private readonly owner: Http2StreamOwner,
     windowBytes: number
   ) {
     this.#scheduler = owner.scheduler
@@ -205,7 +205,7 @@ export class Http2Stream implements SchedulableStream {
     if (this.#end === END_OF_DATA) scheduler.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
     else scheduler.headers(this.id, Flag.END_HEADERS | Flag.END_STREAM, this.#end!)
     // Reset the stream, because a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1).
-    if (!this.hasEnded) this.owner.reset(this.id, ErrorCode.NO_ERROR)
+    if (!this.hasEnded) this.owner.reset(this.id, Http2ErrorCode.NO_ERROR)
     this.#close()
   }
 

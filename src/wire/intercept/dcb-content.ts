@@ -1,6 +1,6 @@
-import { readOccurrences, readStringField } from '../scan/field-reader.js'
+import { readRepeated, readStringField } from '../scan/field-reader.js'
 import { withEmbeddedMessage } from '../scan/splice.js'
-import { type ContentFormat, KEY_FIELD, VALUE_FIELD } from './editable-message.js'
+import { type ContentFormat, MAP_KEY_FIELD, MAP_VALUE_FIELD } from './editable-message.js'
 
 /**
  * Returns the content format of an `Event` or `Snapshot` in dcb.proto. Name, version and payload have consecutive field numbers, starting
@@ -14,7 +14,7 @@ export function dcbContentFormat(nameField: number, metaDataField: number): Cont
     readPayload: message => ({
       type: readStringField(message, nameField),
       revision: readStringField(message, versionField),
-      data: readOccurrences(message, dataField).at(-1) ?? Buffer.alloc(0)
+      data: readRepeated(message, dataField).at(-1) ?? Buffer.alloc(0)
     }),
     withPayload(message, { type, revision, data }) {
       const named = withEmbeddedMessage(message, nameField, Buffer.from(type))
@@ -26,9 +26,9 @@ export function dcbContentFormat(nameField: number, metaDataField: number): Cont
     },
     readMetaData: message =>
       new Map(
-        readOccurrences(message, metaDataField).map(entry => [
-          readStringField(entry, KEY_FIELD),
-          readStringField(entry, VALUE_FIELD)
+        readRepeated(message, metaDataField).map(entry => [
+          readStringField(entry, MAP_KEY_FIELD),
+          readStringField(entry, MAP_VALUE_FIELD)
         ])
       ),
     encodeValue: value => Buffer.from(String(value))

@@ -1,7 +1,7 @@
 import type { CallRights } from '../access/call-rights.js'
 import { decodeMessage, encodeMessage } from '../codec.js'
 import type { ErrorCode } from '../error-codes.js'
-import { encodePair } from '../event-translation.js'
+import { encodeKeyValuePair } from '../event-translation.js'
 import { MetaDataValue, SerializedObject } from '../generated/common.js'
 import {
   type FieldReader,
@@ -15,7 +15,7 @@ import { ServerError } from '../server-error.js'
 import type { InterceptedMessage, Payload } from './interceptor.js'
 
 /** Describes one kind of intercepted message: event, command or query. */
-export interface MessageKind<Head> {
+export interface MessageDescriptor<Head> {
   readonly content: ContentFormat
   readonly refusalCode: ErrorCode
   scanHead(bytes: Buffer): Head
@@ -38,8 +38,8 @@ export interface MessageOrigin {
 }
 
 /** Field numbers of a map entry (protobuf encoding guide, "Maps"). */
-export const KEY_FIELD = 1
-export const VALUE_FIELD = 2
+export const MAP_KEY_FIELD = 1
+export const MAP_VALUE_FIELD = 2
 const EMPTY = Buffer.alloc(0)
 /** Makes writes to the metadata map throw. `ReadonlyMap` is not enforced at run time, and such writes would be silently lost. */
 const READ_ONLY = { set: throwReadOnly, delete: throwReadOnly, clear: throwReadOnly }
@@ -52,7 +52,7 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
   #metaData: MetaDataText | undefined
 
   constructor(
-    private readonly kind: MessageKind<Head>,
+    private readonly kind: MessageDescriptor<Head>,
     bytes: Buffer,
     private readonly origin: MessageOrigin
   ) {
@@ -89,9 +89,11 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
   setMetaData(key: string, value: string | number | boolean | undefined): void {
     const { metaDataField: field, encodeValue } = this.kind.content
     const added =
-      value === undefined ? EMPTY : wrapMessage(field, encodePair(Buffer.from(key), encodeValue(value)))
+      value === undefined
+        ? EMPTY
+        : wrapMessage(field, encodeKeyValuePair(Buffer.from(key), encodeValue(value)))
     const isReplaced = (tag: number, entry: FieldReader) =>
-      tag === lengthDelimitedTag(field) && readStringField(entry.view(), KEY_FIELD) === key
+      tag === lengthDelimitedTag(field) && readStringField(entry.view(), MAP_KEY_FIELD) === key
     this.#bytes = replaceFields(this.#bytes, isReplaced, added)
     this.#metaData = undefined
   }

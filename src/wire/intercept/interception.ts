@@ -12,7 +12,7 @@ import { ServerError } from '../server-error.js'
 import { dcbContentFormat } from './dcb-content.js'
 import {
   EditableMessage,
-  type MessageKind,
+  type MessageDescriptor,
   type MessageOrigin,
   serializedContentFormat
 } from './editable-message.js'
@@ -91,7 +91,7 @@ export function chainInterceptors(
 ): InterceptorChains {
   interceptors.forEach(requireHook)
   const chainFor = <Head>(
-    kind: MessageKind<Head>,
+    kind: MessageDescriptor<Head>,
     hookOf: (interceptor: Interceptor) => Hook<Head> | undefined
   ) => {
     const steps = interceptors.flatMap(interceptor => {
@@ -120,7 +120,7 @@ function requireHook({ name, event, snapshot, command, query }: Interceptor): vo
 
 type Hook<Head> = (message: InterceptedMessage<Head>) => unknown
 
-function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): InterceptorChain {
+function chain<Head>(kind: MessageDescriptor<Head>, steps: readonly Hook<Head>[]): InterceptorChain {
   return (bytes, origin) => {
     const message = new EditableMessage(kind, bytes, origin)
     for (const step of steps) step(message)

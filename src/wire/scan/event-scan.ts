@@ -126,7 +126,7 @@ function scanPayloadType(reader: FieldReader): EventPayloadType {
 const FORCE_READ_FROM_LEADER = 56
 
 /** Returns whether an encoded `GetEventsRequest` asks for its stream to be read from the leader. */
-export function scanReadFromLeader(request: Buffer): boolean {
+export function requestsLeaderRead(request: Buffer): boolean {
   const reader = new FieldReader(request)
   let isForced = false
   while (reader.find(FORCE_READ_FROM_LEADER)) isForced = reader.bool()

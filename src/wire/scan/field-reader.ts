@@ -260,12 +260,12 @@ function clamp(value: number): number {
  * are concatenated, which merges them (protobuf encoding guide, "Last One Wins").
  */
 export function readEmbeddedMessage(bytes: Buffer, field: number): Buffer | undefined {
-  const occurrences = readOccurrences(bytes, field)
+  const occurrences = readRepeated(bytes, field)
   return occurrences.length > 1 ? Buffer.concat(occurrences) : occurrences[0]
 }
 
 /** Returns every value of a length-delimited field, as views of `message`. */
-export function readOccurrences(message: Buffer, field: number): Buffer[] {
+export function readRepeated(message: Buffer, field: number): Buffer[] {
   const reader = new FieldReader(message)
   const occurrences: Buffer[] = []
   while (reader.find(lengthDelimitedTag(field))) occurrences.push(reader.view())

@@ -54,7 +54,7 @@ export function eventWithToken(token: number, event: Buffer): Buffer {
 }
 
 /** Returns a copy of an encoded `Event` with `snapshot` set to true. */
-export function markSnapshot(event: Buffer): Buffer {
+export function withSnapshotFlag(event: Buffer): Buffer {
   return replaceFields(event, tag => tag === SNAPSHOT_TAG, SNAPSHOT_TRUE)
 }
 

@@ -1,5 +1,5 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { FieldReader, lengthDelimitedTag, readEmbeddedMessage, readOccurrences } from './field-reader.js'
+import { FieldReader, lengthDelimitedTag, readEmbeddedMessage, readRepeated } from './field-reader.js'
 import { VALUE_TAGS } from './meta-data-scan.js'
 
 /**
@@ -15,13 +15,13 @@ const EMPTY = Buffer.alloc(0)
 
 /** Reads a repeated field of typed values. Binary values are decoded as UTF-8. */
 export function readTypedList(message: Buffer, field: number): TypedValue[] {
-  return readOccurrences(message, field).map(readValue)
+  return readRepeated(message, field).map(readValue)
 }
 
 /** Reads a map field from strings to typed values. Binary values are decoded as UTF-8. */
 export function readTypedMap(message: Buffer, field: number): Map<string, TypedValue> {
   return new Map(
-    readOccurrences(message, field).map(entry => [
+    readRepeated(message, field).map(entry => [
       readEmbeddedMessage(entry, ENTRY.key)?.toString() ?? '',
       readValue(readEmbeddedMessage(entry, ENTRY.value) ?? EMPTY)
     ])

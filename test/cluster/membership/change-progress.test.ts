@@ -2,7 +2,7 @@ import t from 'tap'
 import {
   type ChangeProgress,
   detectStall,
-  type PendingChangeState,
+  type StallCheckInput,
   trackProgress
 } from '../../../src/cluster/membership/change-progress.js'
 import { countOldEvents } from '../../../src/cluster/tiering/inventory.js'
@@ -13,7 +13,7 @@ const NEWCOMER: Member = { id: 2, node: 'b', role: 'PASSIVE_BACKUP', priority: 0
 const HOUR = 3600
 const failed = (count: number) => ({ transferFailures: { count, message: 'EACCES' } })
 
-function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeState> = {}): PendingChangeState {
+function facts(peer: Partial<PeerStatus>, rest: Partial<StallCheckInput> = {}): StallCheckInput {
   const last = rest.last ?? 100_000
   const conf = { voters: [1], outgoing: [], learners: [2], learnersNext: [], autoLeave: false }
   const inStep = { match: last, next: last + 1, state: 'replicate', applied: undefined } as const
@@ -30,39 +30,34 @@ function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeState> = {}
 }
 
 /** For each case: the facts at a given second, the second at which the change is first reported as stalled, and the reason. */
-const CASES: Record<string, [at: (second: number) => PendingChangeState, second?: number, reason?: RegExp]> =
-  {
-    'a long state transfer': [() => facts({ state: 'snapshot', match: 0 })],
-    'a transfer that is queued behind those of other contexts': [() => facts({ state: 'probe', match: 0 })],
-    'a transfer that has failed twice': [() => facts({ state: 'snapshot', ...failed(2) })],
-    'a transfer that keeps failing': [
-      s => facts({ state: 'probe', ...failed(s) }),
-      3,
-      /transfer to b keeps failing: EACCES/
-    ],
-    'earlier failed transfers to a member that now follows the log': [s => facts({ match: s, ...failed(9) })],
-    'a member that catches up slowly': [s => facts({ match: s })],
-    'a member that stops catching up': [
-      s => facts({ match: Math.min(s, 100) }),
-      160,
-      /no progress while waiting for something/
-    ],
-    'a member that does not respond': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
-    'a stalled change while appends continue': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
-    'proposals that keep failing': [
-      () => facts({}, { proposalFailure: 'no quorum' }),
-      10,
-      /keeps failing: no quorum/
-    ],
-    'old events that are being fetched': [
-      s => facts({}, { lastCopyHolders: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
-    ],
-    'old events that no member fetches': [
-      () => facts({}, { lastCopyHolders: [NEWCOMER] }),
-      300,
-      /no progress/
-    ]
-  }
+const CASES: Record<string, [at: (second: number) => StallCheckInput, second?: number, reason?: RegExp]> = {
+  'a long state transfer': [() => facts({ state: 'snapshot', match: 0 })],
+  'a transfer that is queued behind those of other contexts': [() => facts({ state: 'probe', match: 0 })],
+  'a transfer that has failed twice': [() => facts({ state: 'snapshot', ...failed(2) })],
+  'a transfer that keeps failing': [
+    s => facts({ state: 'probe', ...failed(s) }),
+    3,
+    /transfer to b keeps failing: EACCES/
+  ],
+  'earlier failed transfers to a member that now follows the log': [s => facts({ match: s, ...failed(9) })],
+  'a member that catches up slowly': [s => facts({ match: s })],
+  'a member that stops catching up': [
+    s => facts({ match: Math.min(s, 100) }),
+    160,
+    /no progress while waiting for something/
+  ],
+  'a member that does not respond': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
+  'a stalled change while appends continue': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
+  'proposals that keep failing': [
+    () => facts({}, { proposalFailure: 'no quorum' }),
+    10,
+    /keeps failing: no quorum/
+  ],
+  'old events that are being fetched': [
+    s => facts({}, { lastCopyHolders: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
+  ],
+  'old events that no member fetches': [() => facts({}, { lastCopyHolders: [NEWCOMER] }), 300, /no progress/]
+}
 
 for (const [name, [at, second, reason]] of Object.entries(CASES)) {
   t.test(`${name}: ${second === undefined ? 'never reported' : `reported after ${second} s`}`, async t => {

@@ -3,7 +3,7 @@ import {
   type LeaderView,
   type MembershipStep,
   nextMembershipStep,
-  nextMembershipStepRetaining
+  nextStepKeepingMembers
 } from '../../../src/cluster/membership/next-step.js'
 import type { GroupRole, Member, MemberChange } from '../../../src/consensus/index.js'
 
@@ -300,7 +300,7 @@ t.test(
   'the second of two primaries also stays while the first, which will be rebuilt, still holds needed old events',
   async t => {
     const desired = [member(3, P, 'n1'), member(2, 'SECONDARY')]
-    t.same(nextMembershipStepRetaining([member(1)], desired, facts([member(1), member(2)])), {
+    t.same(nextStepKeepingMembers([member(1)], desired, facts([member(1), member(2)])), {
       kind: 'wait',
       for: 'other members to fetch the old events of n1'
     })

@@ -8,7 +8,7 @@ import {
 import { Consensus } from '../../../src/consensus/index.js'
 import { assembleEventStore, type EventStore } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
-import type { PeerAddress, PeerHandshake, PeerInfo, PeerLink } from '../../../src/peers/index.js'
+import type { PeerAddress, PeerConnectivity, PeerHandshake, PeerInfo } from '../../../src/peers/index.js'
 import { Journal } from '../../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
 import { TAG_LIMITS } from '../../support/tag-limits.js'
@@ -32,7 +32,7 @@ export class MemoryDisk {
 /**
  * A node with a real cluster layer, consensus, event store and journal, but no sockets. A test can crash it and keep or replace its disk.
  */
-export class MemoryNode implements PeerLink {
+export class MemoryNode implements PeerConnectivity {
   readonly consensus: Consensus
   readonly eventStore: EventStore
   readonly cluster: Cluster

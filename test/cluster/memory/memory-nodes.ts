@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import type { Administration } from '../../../src/cluster/index.js'
-import type { ChangeSchema } from '../../../src/cluster/metadata/schema.js'
+import type { FieldVersions } from '../../../src/cluster/metadata/schema.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
@@ -21,7 +21,7 @@ export class MemoryNodes {
   readonly clocks = new SkewedClocks()
   readonly fatals: string[] = []
   /** Change schemas by node name, to simulate other server versions. Takes effect at the node's next start. */
-  readonly schemas = new Map<string, ChangeSchema>()
+  readonly schemas = new Map<string, FieldVersions>()
   /** Segment sizes by node name; the default is 64 KiB. Takes effect at the node's next start. */
   readonly segmentBytes = new Map<string, number>()
   readonly #nodes = new Map<string, MemoryNode>()

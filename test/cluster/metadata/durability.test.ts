@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Passwords } from '../../../src/access/index.js'
+import { PasswordHasher } from '../../../src/access/index.js'
 import { ClusterAccess } from '../../../src/cluster/index.js'
 import type { MemoryNode } from '../memory/memory-node.js'
 import { createNodes, type MemoryNodes, until } from '../memory/memory-nodes.js'
@@ -10,7 +10,7 @@ const applicationsOf = ({ cluster }: MemoryNode) => cluster.admin.metadata.acces
 t.test('a change that a node has applied survives a power loss on all nodes', async t => {
   const nodes = createNodes(t)
   const all = await nodes.form(...NAMES)
-  const access = new ClusterAccess(all[0]!.cluster, new Passwords())
+  const access = new ClusterAccess(all[0]!.cluster, new PasswordHasher())
   await access.saveApplication({ name: 'leaked', description: '', grants: [], metaData: {} })
   for (const node of all) await node.eventStore.checkpointer.stop()
   await access.deleteApplication('leaked')

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Attester } from '../../../src/cluster/replicas/quarantine/attester.js'
+import { ReplicaAttester } from '../../../src/cluster/replicas/quarantine/replica-attester.js'
 import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/core/removal/quarantine.js'
 import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
 import { type FileSystem, findTransactionStamp, StorageFullError } from '../../../src/storage/index.js'
@@ -139,7 +139,7 @@ t.test('a corrupt entry cannot be restored, and stays in quarantine', async t =>
 t.test('a member does not attest events from a different history', async t => {
   const tiered = await filled(t, { a: 'PRIMARY' })
   const { options, admin } = tiered.nodes.node('a').cluster
-  const attester = new Attester({ ...options, metadata: () => admin.metadata } as never)
+  const attester = new ReplicaAttester({ ...options, metadata: () => admin.metadata } as never)
   const request = { cluster: tiered.admin.cluster!, contextId: tiered.group, member: 99, from: 0, to: 20 }
   const last = await findTransactionStamp(19, visit => tiered.store('a').state.segments.scan(10, visit))
   t.match(await attester.attest({ ...request, last }), { attestation: { node: 'a' } })

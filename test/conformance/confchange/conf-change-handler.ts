@@ -1,4 +1,4 @@
-import { Changer, ConfChangeError } from '../../../src/consensus/core/changer.js'
+import { ConfChangeError, ConfChanger } from '../../../src/consensus/core/changer.js'
 import { type ConfChangeStep, Transition } from '../../../src/consensus/core/conf-change.js'
 import { restoreConfig } from '../../../src/consensus/core/restore.js'
 import type { ProgressTracker } from '../../../src/consensus/core/tracker.js'
@@ -39,7 +39,7 @@ export class ConfChangeHandler implements ScriptHandler {
 
   #change({ command, args }: Directive, changes: readonly ConfChangeStep[]): ProgressTracker {
     args.allow('autoleave')
-    const changer = new Changer(this.#tracker, this.#lastIndex)
+    const changer = new ConfChanger(this.#tracker, this.#lastIndex)
     if (command === 'simple') return changer.simple(changes)
     if (command === 'leave-joint') {
       if (changes.length > 0) throw new ConfChangeError('this command takes no input')

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Changer, ConfChangeError } from '../../../src/consensus/core/changer.js'
+import { ConfChangeError, ConfChanger } from '../../../src/consensus/core/changer.js'
 import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
 import { restoreConfig } from '../../../src/consensus/core/restore.js'
 import { EMPTY_CONF_STATE, Role } from '../../../src/consensus/core/types.js'
@@ -18,9 +18,9 @@ t.test(
       [add(4), remove(3)]
     ]) {
       const { tracker } = node().raft
-      t.throws(() => new Changer(tracker, 0).simple(changes), ConfChangeError)
+      t.throws(() => new ConfChanger(tracker, 0).simple(changes), ConfChangeError)
       t.same(tracker.config.toConfState(), confState([1, 2, 3]))
-      const joint = new Changer(tracker, 0).enterJoint({ transition: Transition.auto, changes })
+      const joint = new ConfChanger(tracker, 0).enterJoint({ transition: Transition.auto, changes })
       t.same([...joint.config.outgoing], [1, 2, 3])
     }
   }
@@ -28,7 +28,7 @@ t.test(
 
 t.test('a configuration without voters cannot become joint', async t => {
   const limits = { inflightMessagesMax: 1, inflightBytesMax: 1 }
-  const changer = new Changer(restoreConfig(EMPTY_CONF_STATE, 0, limits), 0)
+  const changer = new ConfChanger(restoreConfig(EMPTY_CONF_STATE, 0, limits), 0)
   t.throws(() => changer.enterJoint({ transition: Transition.auto, changes: [add(1)] }), ConfChangeError)
 })
 

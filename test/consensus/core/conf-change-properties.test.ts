@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { Changer } from '../../../src/consensus/core/changer.js'
+import { ConfChanger } from '../../../src/consensus/core/changer.js'
 import {
   type ConfChangeStep,
   ConfChangeType,
@@ -23,7 +23,7 @@ const ANCHOR: MemberId = 100
 const type = fc.constantFrom(...Object.values(ConfChangeType))
 const step: fc.Arbitrary<ConfChangeStep> = fc.record({ type, memberId: fc.integer({ min: 0, max: 8 }) })
 const steps = fc.array(step, { maxLength: 12 })
-const changerOf = (tracker: ProgressTracker) => new Changer(tracker, LAST_INDEX)
+const changerOf = (tracker: ProgressTracker) => new ConfChanger(tracker, LAST_INDEX)
 const describe = (tracker: ProgressTracker) => `${tracker.config}\n${describeProgress(tracker)}`
 
 function oneByOne(start: ProgressTracker, changes: readonly ConfChangeStep[]): ProgressTracker {

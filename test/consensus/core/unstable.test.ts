@@ -2,7 +2,7 @@ import t from 'tap'
 import type { RaftLog } from '../../../src/consensus/core/log.js'
 import { Trace } from '../../../src/consensus/core/trace.js'
 import type { Entry, Index, Term } from '../../../src/consensus/core/types.js'
-import { Unstable } from '../../../src/consensus/core/unstable.js'
+import { UnstableLog } from '../../../src/consensus/core/unstable.js'
 import { confState, entries, message, node, snapshotMeta } from './support/harness.js'
 
 const SNAPSHOT_AT = (index: Index, term: Term) => snapshotMeta(index, term, confState([1, 2, 3]))
@@ -40,14 +40,14 @@ t.test('a completed write only counts if the log still has the entry that was wr
     [5, 3, [2], 6]
   ]
   for (const [index, term, added, offset] of above) {
-    const unstable = new Unstable(3, new Trace(undefined))
+    const unstable = new UnstableLog(3, new Trace(undefined))
     unstable.restore(SNAPSHOT_AT(5, 2))
     if (added.length > 0) unstable.truncateAndAppend(entries(6, ...added))
     unstable.stableTo(index, term)
     t.equal(unstable.offset, offset, `${index}@${term} over a snapshot at 5`)
     t.equal(unstable.snapshot?.index, 5, 'the snapshot stays pending until its own write completes')
   }
-  const unstable = new Unstable(3, new Trace(undefined))
+  const unstable = new UnstableLog(3, new Trace(undefined))
   unstable.restore(SNAPSHOT_AT(5, 2))
   unstable.stableSnapshotTo(4)
   t.equal(unstable.snapshot?.index, 5)
@@ -76,7 +76,7 @@ t.test('each entry and each snapshot is released for writing only once', async t
   t.same(indexes(), [6])
   t.ok(unstable.hasNextEntries)
 
-  const waiting = new Unstable(5, new Trace(undefined))
+  const waiting = new UnstableLog(5, new Trace(undefined))
   t.equal(waiting.nextSnapshot(), undefined)
   waiting.restore(SNAPSHOT_AT(4, 1))
   t.equal(waiting.nextSnapshot()?.index, 4)
@@ -90,7 +90,7 @@ t.test('each entry and each snapshot is released for writing only once', async t
 })
 
 t.test('a restored snapshot replaces all unstable entries', async t => {
-  const unstable = new Unstable(5, new Trace(undefined))
+  const unstable = new UnstableLog(5, new Trace(undefined))
   unstable.truncateAndAppend(entries(5, 1, 1))
   unstable.acceptInProgress()
   t.equal(unstable.offsetInProgress, 7)
@@ -219,7 +219,7 @@ t.test(
       }
     ]
     for (const row of rows) {
-      const unstable = new Unstable(row.offset, new Trace(undefined))
+      const unstable = new UnstableLog(row.offset, new Trace(undefined))
       unstable.truncateAndAppend(entries(row.offset, ...row.held))
       unstable.offsetInProgress = row.inProgress
       unstable.truncateAndAppend(entries(row.from, ...row.added))

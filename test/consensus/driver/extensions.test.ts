@@ -3,8 +3,8 @@ import { EntryKind, Message, MessageType } from '../../../src/consensus/core/ind
 import { singleNodeMembership } from '../../../src/consensus/driver/members/membership.js'
 import {
   attachDiskIdentity,
+  attachHeartbeatReport,
   attachLogDigest,
-  attachReport,
   decodeExclusion,
   decodeMembersNotice,
   decodeStateDigest,
@@ -13,8 +13,8 @@ import {
   encodeStateDigest,
   type LogWithDigests,
   readDiskIdentity,
-  readLogDigest,
-  readReport
+  readHeartbeatReport,
+  readLogDigest
 } from '../../../src/consensus/driver/messages/extensions.js'
 
 // Other versions read these fields, so each test asserts their values instead of only checking a round trip.
@@ -72,11 +72,11 @@ t.test('the state digest is sent in a dedicated message', async t => {
 
 t.test('a heartbeat response carries the report', async t => {
   const response = message(MessageType.heartbeatResponse)
-  t.same(readReport(response), { applied: 0, featureVersionMax: 1, isDiskStalled: false })
+  t.same(readHeartbeatReport(response), { applied: 0, featureVersionMax: 1, isDiskStalled: false })
   const report = { applied: 40, featureVersionMax: 3, isDiskStalled: true }
-  attachReport(response, report)
+  attachHeartbeatReport(response, report)
   t.same(response, message(MessageType.heartbeatResponse, { index: 40, context: 3, hint: 1 }))
-  t.same(readReport(response), report)
+  t.same(readHeartbeatReport(response), report)
 })
 
 t.test('removal and disk mismatch notices are rejected pre-votes with `force`', async t => {
@@ -109,7 +109,7 @@ t.test("Raft's own use of these fields is not mistaken for an extension", async 
     message(MessageType.preVoteResponse, { reject: true }),
     message(MessageType.vote, { index: 3, force: true })
   ]) {
-    for (const read of [decodeStateDigest, readReport, decodeExclusion, decodeMembersNotice])
+    for (const read of [decodeStateDigest, readHeartbeatReport, decodeExclusion, decodeMembersNotice])
       t.equal(read(plain), undefined)
   }
 })

@@ -1,6 +1,10 @@
 import t from 'tap'
 import { type Entry, EntryKind } from '../../../src/consensus/core/index.js'
-import { History, nextDigest, TERMS_MAX } from '../../../src/consensus/driver/history/history.js'
+import {
+  HISTORY_TERMS_MAX,
+  LogHistory,
+  nextDigest
+} from '../../../src/consensus/driver/history/log-history.js'
 
 const START = { index: 0, term: 0, digest: 0 }
 
@@ -15,7 +19,7 @@ t.test('the digest matches what older releases stored, for every kind of empty b
 })
 
 t.test('the chain is updated when entries are overwritten', async t => {
-  const history = new History(START)
+  const history = new LogHistory(START)
   history.extend([entry(1, 1), entry(2, 1), entry(3, 1)])
   history.extend([entry(2, 1), entry(3, 1), entry(4, 1)])
   history.extend([entry(3, 2)])
@@ -24,7 +28,7 @@ t.test('the chain is updated when entries are overwritten', async t => {
 })
 
 t.test('a checkpoint holds a bounded number of terms and recent digests', async t => {
-  const history = new History(START, 5)
+  const history = new LogHistory(START, 5)
   for (let index = 1; index <= 400; index++) {
     const next = entry(index, Math.ceil(index / 10))
     history.extend([next])
@@ -34,9 +38,9 @@ t.test('a checkpoint holds a bounded number of terms and recent digests', async 
   history.compact(400)
   t.equal(history.digestAt(390), undefined)
   const summary = history.summary(400)
-  t.equal(summary.terms!.length, TERMS_MAX)
+  t.equal(summary.terms!.length, HISTORY_TERMS_MAX)
   t.equal(summary.recentDigests!.length, 5)
-  const restored = new History({ index: 400, term: 40, ...JSON.parse(JSON.stringify(summary)) }, 5)
+  const restored = new LogHistory({ index: 400, term: 40, ...JSON.parse(JSON.stringify(summary)) }, 5)
   t.strictSame(
     [391, 394, 395, 400].map(index => restored.digestAt(index)),
     expected

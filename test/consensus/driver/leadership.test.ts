@@ -1,6 +1,6 @@
 import t from 'tap'
 import { MessageType } from '../../../src/consensus/core/index.js'
-import { type GroupMessage, NotLeaderError, RetryReadError } from '../../../src/consensus/index.js'
+import { type GroupMessage, NotLeaderError, RetryableReadError } from '../../../src/consensus/index.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'
 
 t.test('leadership is transferred to a named member, or to the best candidate', async t => {
@@ -190,7 +190,7 @@ t.test('a read that is not confirmed in time fails with a retryable error', asyn
   const more = [1, 2].map(() => outcome(cluster.a.consensus.readBarrier(GROUP)))
   t.match(await outcome(cluster.a.consensus.readBarrier(GROUP)), { message: /3 reads are already pending/ })
   await cluster.until(() => cluster.a.status.role !== 'leader')
-  for (const error of [await read, ...(await Promise.all(more))]) t.ok(error instanceof RetryReadError)
+  for (const error of [await read, ...(await Promise.all(more))]) t.ok(error instanceof RetryableReadError)
 })
 
 t.test('pending reads are resent to the next leader after a leader change', async t => {
@@ -270,7 +270,7 @@ t.test('a read that times out does not fail later ones', async t => {
   await cluster.advance(3500)
   const late = outcome(cluster.c.consensus.readBarrier(GROUP))
   await cluster.advance(2000)
-  t.ok((await early) instanceof RetryReadError)
+  t.ok((await early) instanceof RetryableReadError)
   cluster.network.filter = () => true
   await cluster.advance(1500)
   t.equal(await late, undefined)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Entry, Message, MessageType } from '../../../src/consensus/core/index.js'
-import { LogWriter, type WritingGroup } from '../../../src/consensus/driver/log/log-writer.js'
+import { LogWriter, type LogWriterClient } from '../../../src/consensus/driver/log/log-writer.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { HeldLog } from './held-log.js'
 
@@ -18,7 +18,7 @@ const response = (index: number) => {
   return message
 }
 
-class Group implements WritingGroup {
+class Group implements LogWriterClient {
   readonly events: string[] = []
 
   constructor(readonly id: number) {}

@@ -1,11 +1,11 @@
 import t from 'tap'
+import { GroupPeers, type GroupPeersDeps } from '../../../src/consensus/driver/members/group-peers.js'
 import { singleNodeMembership } from '../../../src/consensus/driver/members/membership.js'
-import { Peers, type PeersDeps } from '../../../src/consensus/driver/members/peers.js'
 
 t.test(
   'remembers a bounded number of node names for senders that are not in the membership table',
   async t => {
-    const peers = new Peers({ replica: { membership: singleNodeMembership('a') } } as PeersDeps)
+    const peers = new GroupPeers({ replica: { membership: singleNodeMembership('a') } } as GroupPeersDeps)
     for (let id = 100; id < 1000; id++) peers.learn(id, `unknown ${id}`)
     t.equal(peers.nodeOf(999), 'unknown 999')
     t.equal(peers.nodeOf(100), undefined)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import {
   isPastFailurePoint,
-  StateTransfers,
+  TransferManager,
   type TransferResult,
   updateStreak
 } from '../../../src/consensus/transfer/index.js'
@@ -36,7 +36,7 @@ t.test('a success or a long partial transfer ends the streak, and other failures
 })
 
 t.test('a busy sender or receiver does not count as a failure', async t => {
-  const transfers = new StateTransfers({ clock: systemClock, log: silentLogger, limits: { outMax: 0 } })
+  const transfers = new TransferManager({ clock: systemClock, log: silentLogger, limits: { outMax: 0 } })
   const busy = await transfers.send({
     header: { group: 1, from: 1, to: 2, term: 1 },
     source: { position: POSITION, manifest: Buffer.alloc(0), async *chunks() {}, release() {} },

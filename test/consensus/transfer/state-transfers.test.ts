@@ -1,10 +1,14 @@
 import t from 'tap'
-import { encodeChunkFrame, encodeNumber, FrameKind } from '../../../src/consensus/transfer/frames.js'
+import {
+  encodeChunkFrame,
+  encodeNumberFrame,
+  TransferFrameKind
+} from '../../../src/consensus/transfer/frames.js'
 import {
   decodeTransferHeader,
   encodeTransferHeader,
-  StateTransfers,
   type TransferLimits,
+  TransferManager,
   type TransferResult
 } from '../../../src/consensus/transfer/index.js'
 import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
@@ -25,13 +29,13 @@ interface Attempt {
 /** Two nodes with a clock that the test controls. */
 class Nodes {
   readonly clock = new ManualClock()
-  readonly sender: StateTransfers
-  readonly receiver: StateTransfers
+  readonly sender: TransferManager
+  readonly receiver: TransferManager
 
   constructor(limits: Partial<TransferLimits> = {}) {
     const options = { clock: this.clock, log: silentLogger, limits }
-    this.sender = new StateTransfers(options)
-    this.receiver = new StateTransfers(options)
+    this.sender = new TransferManager(options)
+    this.receiver = new TransferManager(options)
   }
 
   attempt(
@@ -325,15 +329,30 @@ t.test('closing aborts all streams, but waits for an installation in progress', 
 
 t.test('a frame that is out of sequence aborts the transfer, and nothing is installed', async t => {
   const cases = [
-    [FrameKind.begin, encodeNumber(FrameKind.end), 'received', /unexpected frame of kind 4/],
     [
-      FrameKind.chunk,
+      TransferFrameKind.begin,
+      encodeNumberFrame(TransferFrameKind.end),
+      'received',
+      /unexpected frame of kind 4/
+    ],
+    [
+      TransferFrameKind.chunk,
       encodeChunkFrame({ number: 2, bytes: Buffer.of(1) }),
       'received',
       /Chunk 2 .* out of order/
     ],
-    [FrameKind.end, encodeNumber(FrameKind.end, 2), 'received', /unexpected frame of kind 4/],
-    [FrameKind.ack, encodeNumber(FrameKind.ack, 4), 'sent', /acknowledged chunk 4 out of sequence/]
+    [
+      TransferFrameKind.end,
+      encodeNumberFrame(TransferFrameKind.end, 2),
+      'received',
+      /unexpected frame of kind 4/
+    ],
+    [
+      TransferFrameKind.ack,
+      encodeNumberFrame(TransferFrameKind.ack, 4),
+      'sent',
+      /acknowledged chunk 4 out of sequence/
+    ]
   ] as const
   for (const [kind, replacement, side, message] of cases) {
     const change = (frame: Buffer) => (frame[0] === kind ? replacement : frame)

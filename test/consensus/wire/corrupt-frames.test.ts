@@ -4,7 +4,7 @@ import { Message, MessageType } from '../../../src/consensus/core/message.js'
 import type { GroupMessage } from '../../../src/consensus/ports.js'
 import { FrameAssembler, packFrames } from '../../../src/consensus/wire/index.js'
 import { writeRecord } from '../../../src/consensus/wire/message-record.js'
-import { FRAME_MESSAGES_MAX, Section } from '../../../src/consensus/wire/pack-frames.js'
+import { FRAME_MESSAGES_MAX, FrameSection } from '../../../src/consensus/wire/pack-frames.js'
 import { beginFrame } from '../../../src/peers/frames/index.js'
 import {
   decodeHello,
@@ -77,7 +77,7 @@ t.test('data added by a newer version is skipped', t => {
 
 t.test('a message of an unknown type is skipped and counted', t => {
   const writer = beginFrame(FrameKind.messages, 64)
-  writer.u8(Section.records)
+  writer.u8(FrameSection.records)
   writer.setU32(writer.skip(4), 4 + 3)
   writer.setU32(writer.skip(4), 3)
   for (const byte of [99, 1, 2]) writer.u8(byte)
@@ -108,7 +108,7 @@ t.test('a heartbeat with an out-of-range disk identity is rejected', t => {
 
 t.test('a small frame cannot make the receiver allocate a large amount of memory', t => {
   const rows = beginFrame(FrameKind.messages, 64)
-  rows.u8(Section.heartbeats)
+  rows.u8(FrameSection.heartbeats)
   rows.setU32(rows.skip(4), 4)
   rows.varint(200_000_000)
   t.throws(() => unpack([rows.finish()]), /number of groups/)
@@ -178,7 +178,7 @@ function withLongerRecord(frame: Buffer): Buffer {
 
 t.test('a frame with too many messages is rejected', async t => {
   const writer = beginFrame(FrameKind.messages, 1024 * 1024)
-  writer.u8(Section.records)
+  writer.u8(FrameSection.records)
   writer.setU32(writer.skip(4), 9 * (FRAME_MESSAGES_MAX + 1))
   const message = new Message(MessageType.timeoutNow, 1, 2)
   for (let i = 0; i <= FRAME_MESSAGES_MAX; i++) {

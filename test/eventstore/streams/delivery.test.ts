@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { streamService } from '../../../plugins/eventstore/streams/stream-service.js'
 import { encodeEntry } from '../../../src/eventstore/core/entry.js'
-import { encodeOrdered } from '../../../src/eventstore/core/state/keys.js'
+import { encodeSortable } from '../../../src/eventstore/core/state/keys.js'
 import { RetentionEntry } from '../../../src/eventstore/features/retention/retention-entries.js'
 import { assignSegments } from '../../../src/eventstore/features/streams/delivery/stream-delivery.js'
 import { aggregateFeature, streamFeature } from '../../../src/eventstore/index.js'
@@ -136,7 +136,7 @@ t.test('a stream skips the events that retention has deleted', async t => {
     .append([event('large', 0, 0, 'x'.repeat(store.options.segmentBytesMax))])
   await fixture.append(3)
   const client = await fixture.connect({ permits: 2 })
-  await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeOrdered(6)))
+  await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeSortable(6)))
   client.request(0, 10)
   await runPendingWork()
   t.same(client.tokens, [0, 1, 6, 7, 8])

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import t, { type Test } from 'tap'
-import { StreamSelector } from '../../../plugins/search/stream-selector.js'
+import { PooledEventSelector } from '../../../plugins/search/pooled-event-selector.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { Event } from '../../../src/wire/generated/event.js'
@@ -14,7 +14,10 @@ const SEGMENTS = 97
 const BY_PROPERTY = 'PropertySequencingPolicy'
 
 async function open(t: Test, stepTimeoutMs: number, events: Buffer[]) {
-  const selector = new StreamSelector({ evaluatorsMax: 2, heapBytesMax: 2 ** 27, stepTimeoutMs }, systemClock)
+  const selector = new PooledEventSelector(
+    { evaluatorsMax: 2, heapBytesMax: 2 ** 27, stepTimeoutMs },
+    systemClock
+  )
   t.teardown(() => selector.stop())
   const fixture = await StreamFixture.open({}, { selector })
   await fixture.member.store.feature(aggregateFeature).append(events)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { failingTransformations } from '../../../src/cluster/components.js'
-import { NO_SOURCES } from '../../../src/eventstore/core/integrity/repairable-files.js'
+import { NO_REPAIR_SOURCES } from '../../../src/eventstore/core/integrity/repairable-files.js'
 import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
 import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
@@ -248,7 +248,7 @@ t.test('a segment that is too corrupt to rewrite is replaced with the new versio
   const rewritten = leader.store.state.segments
   let isOffered = false
   member.eventStore.integrity.peers = () => ({
-    ...NO_SOURCES,
+    ...NO_REPAIR_SOURCES,
     records: isOffered ? [rewritten.integrity.source] : [],
     // An ordinary repair passes no minimum version, so only the transformation learns of the new file.
     summaries: async (segment, _nextToken, versionMin) =>

@@ -3,17 +3,17 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import {
+  type ConfigLoadOptions,
   ConfigurationError,
   checkConfiguration,
   createSettings,
-  type LoadOptions,
   loadConfiguration,
   PROPERTY_TABLE
 } from '../../../src/kernel/config/index.js'
 import { suggestName } from '../../../src/kernel/config/suggestion.js'
 import type { Settings } from '../../../src/kernel/index.js'
 
-function load(argv: readonly string[], more: Partial<LoadOptions> = {}) {
+function load(argv: readonly string[], more: Partial<ConfigLoadOptions> = {}) {
   return loadConfiguration({ argv, env: {}, cwd: '/nowhere', ...more })
 }
 

@@ -2,14 +2,14 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import t from 'tap'
 import { valueFormat } from '../../../src/kernel/config/formats.js'
-import { createSettings, environmentName, PROPERTY_TABLE } from '../../../src/kernel/config/index.js'
-import { mapPrefix, type Property } from '../../../src/kernel/config/property.js'
+import { createSettings, PROPERTY_TABLE, toEnvVarName } from '../../../src/kernel/config/index.js'
+import { mapPropertyPrefix, type Property } from '../../../src/kernel/config/property.js'
 import { PropertyIndex } from '../../../src/kernel/config/property-index.js'
 import type { Settings } from '../../../src/kernel/settings.js'
 
 const index = new PropertyIndex(PROPERTY_TABLE)
-const plain = PROPERTY_TABLE.filter(({ name }) => mapPrefix(name) === undefined)
-const maps = PROPERTY_TABLE.filter(({ name }) => mapPrefix(name) !== undefined)
+const plain = PROPERTY_TABLE.filter(({ name }) => mapPropertyPrefix(name) === undefined)
+const maps = PROPERTY_TABLE.filter(({ name }) => mapPropertyPrefix(name) !== undefined)
 const known = readFileSync('test/kernel/config/names.txt', 'utf8').trim().split('\n')
 
 t.test('the table contains every name that existing files may use', async t => {
@@ -41,7 +41,7 @@ t.test('every property has its default', async t => {
     if (property.type === 'path' || property.inherits !== undefined) continue
     t.same(read(settings, property), expected ?? emptyOf(property), name)
   }
-  for (const { name } of maps) t.equal(settings.map(mapPrefix(name)!).size, 0, name)
+  for (const { name } of maps) t.equal(settings.map(mapPropertyPrefix(name)!).size, 0, name)
 })
 
 t.test('a property that inherits has the value of its parent property', async t => {
@@ -61,7 +61,7 @@ t.test('every alias refers to its property', async t => {
   for (const property of PROPERTY_TABLE) {
     for (const alias of property.aliases ?? []) {
       t.equal(index.find(alias)?.property, property, alias)
-      t.equal(index.findEnvironment(environmentName(alias))?.property, property, environmentName(alias))
+      t.equal(index.findEnvironment(toEnvVarName(alias))?.property, property, toEnvVarName(alias))
     }
   }
 })
@@ -79,7 +79,7 @@ t.test('case, dashes and underscores are ignored in files', async () => {
 t.test('every documented environment variable refers to its property', async t => {
   for (const { name } of plain) {
     const standard = name.replace(/-/g, '').replace(/\./g, '_').toUpperCase()
-    const documented = environmentName(name)
+    const documented = toEnvVarName(name)
     const withDashes = name.replace(/\./g, '_').toUpperCase()
     for (const form of [standard, documented, withDashes, documented.toLowerCase(), name]) {
       t.equal(index.findEnvironment(form)?.name, name, form)

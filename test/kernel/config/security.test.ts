@@ -1,6 +1,6 @@
 import t from 'tap'
 import { readConfiguration } from '../../../src/kernel/config/configuration.js'
-import { checkConfiguration, environmentName, loadConfiguration } from '../../../src/kernel/config/index.js'
+import { checkConfiguration, loadConfiguration, toEnvVarName } from '../../../src/kernel/config/index.js'
 
 type Decision = 'refused' | 'exposed' | 'warned' | 'accepted'
 
@@ -146,10 +146,10 @@ const SPELLINGS: Record<string, (pairs: Pairs) => Inputs> = {
   arguments: pairs => ({ argv: pairs.map(([key, value]) => `--${key}=${value}`) }),
   'camel case': pairs => ({ argv: pairs.map(([key, value]) => `-D${camelCase(key)}=${value}`) }),
   environment: pairs => ({
-    env: Object.fromEntries(pairs.map(([key, value]) => [environmentName(key), value]))
+    env: Object.fromEntries(pairs.map(([key, value]) => [toEnvVarName(key), value]))
   }),
   'environment without dashes': pairs => ({
-    env: Object.fromEntries(pairs.map(([key, value]) => [environmentName(key.replaceAll('-', '')), value]))
+    env: Object.fromEntries(pairs.map(([key, value]) => [toEnvVarName(key.replaceAll('-', '')), value]))
   })
 }
 

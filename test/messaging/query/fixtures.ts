@@ -1,6 +1,6 @@
 import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
-  Admission,
+  AdmissionControl,
   ClientRegistry,
   type HandlerRegistration,
   type OutboundStream,
@@ -54,7 +54,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}) {
   const handlers = { handlerAdded: record('+'), handlerRemoved: record('-') }
   const queries = new QueryRouter(
     { ...defaultOptions.queries, ...changes },
-    { clock, log: silentLogger, randomId, clients, handlers, admission: new Admission() }
+    { clock, log: silentLogger, randomId, clients, handlers, admission: new AdmissionControl() }
   )
   return { queries, clock, clients, topology }
 }

@@ -1,6 +1,6 @@
 import type { RestoreOptions } from '../../../plugins/backup/backup-file-restorer.js'
+import { BackupService } from '../../../plugins/backup/backup-service.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
-import { Backups } from '../../../plugins/backup/backups.js'
 import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
 import { restoreAsNewCluster } from '../../../plugins/backup/restore.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
@@ -31,8 +31,8 @@ export class BackupVolume {
   }
 
   /** Creates the backup service as a node does at startup. */
-  async backupsOf(node: MemoryNode): Promise<Backups> {
-    const backups = new Backups({
+  async backupsOf(node: MemoryNode): Promise<BackupService> {
+    const backups = new BackupService({
       node: node.name,
       location: LOCATION,
       directories: DIRECTORIES,

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { combineStats, type ListedProcessor } from '../../../plugins/dashboard/cluster-stats.js'
-import { MessageStats } from '../../../plugins/dashboard/message-stats.js'
-import { Rates } from '../../../plugins/dashboard/rates.js'
+import { combineStats, type ProcessorListEntry } from '../../../plugins/dashboard/cluster-stats.js'
+import { MessageRates } from '../../../plugins/dashboard/message-rates.js'
+import { RateTracker } from '../../../plugins/dashboard/rate-tracker.js'
 import { COLLECTION_INTERVAL_MS, StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { sumHandlers } from '../../../plugins/dashboard/sums.js'
 import { buildUserState } from '../../../plugins/dashboard/user-state.js'
@@ -15,7 +15,7 @@ import { Caller, Handler, queryRequest } from '../../messaging/query/fixtures.js
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { nodeStats } from './fixtures.js'
 
-function processorAt(...tokens: number[]): ListedProcessor {
+function processorAt(...tokens: number[]): ProcessorListEntry {
   const context = 'default'
   const client = {
     clientId: 'c',
@@ -98,7 +98,7 @@ t.test('the lag of a processor is that of its slowest segment, or undefined if i
     ],
     ['late', nodeStats({ stores: [{ ...store, lastToken: 50 }] })]
   ])
-  const lagOf = (status: ListedProcessor, byNode = nodes) => {
+  const lagOf = (status: ProcessorListEntry, byNode = nodes) => {
     const { behindEvents, behindMs } = combineStats(byNode, [status], 9000).processors[0]!
     return [behindEvents, behindMs]
   }
@@ -110,7 +110,7 @@ t.test('the lag of a processor is that of its slowest segment, or undefined if i
 
 t.test('a rate follows its counter, and falls to 0 when the counter stops increasing', async t => {
   const clock = new ManualClock()
-  const rates = new Rates(clock)
+  const rates = new RateTracker(clock)
   const counter = {}
   const afterSecond = (count: number) => {
     clock.advance(1000)
@@ -149,7 +149,7 @@ t.test('counts waiting messages and errors per name, regardless of the node of t
   responder.fail('find')
   responder.complete('find')
   cluster.network.settle()
-  const rows = sumHandlers([a, b].flatMap(node => new MessageStats(node, cluster.clock).read().handlers))
+  const rows = sumHandlers([a, b].flatMap(node => new MessageRates(node, cluster.clock).read().handlers))
   t.same(
     rows.map(({ name, instances, waiting, errors }) => [name, instances, waiting, errors]),
     [

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
-import { listMethod } from '../../../src/wire/grpc/index.js'
+import { listStreamMethod } from '../../../src/wire/grpc/index.js'
 import {
   activeCalls,
   connect,
@@ -107,10 +107,10 @@ t.test('a listener can pause and resume while it handles a message', async t => 
 })
 
 t.test('a list is sent as fast as its caller reads, and ends when it fails or is cancelled', async t => {
-  const list = listMethod('/test.Service/List', request =>
+  const list = listStreamMethod('/test.Service/List', request =>
     Array.from({ length: request.readUInt32BE(0) }, (_, index) => Buffer.alloc(1000, index))
   )
-  const failing = listMethod('/test.Service/Fail', async () => {
+  const failing = listStreamMethod('/test.Service/Fail', async () => {
     throw new Error('not today')
   })
   const server = await serve(t, [list, failing], { streamBufferBytes: 10_000 })

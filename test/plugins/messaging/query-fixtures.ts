@@ -12,7 +12,12 @@ import type { Test } from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { queryService } from '../../../plugins/messaging/query-service.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
-import { Admission, ClientRegistry, type QueryOptions, QueryRouter } from '../../../src/messaging/index.js'
+import {
+  AdmissionControl,
+  ClientRegistry,
+  type QueryOptions,
+  QueryRouter
+} from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
   QueryProviderOutbound,
@@ -58,7 +63,7 @@ export class QueryTestServer {
         randomId,
         clients: new ClientRegistry(randomId, systemClock),
         handlers: { handlerAdded() {}, handlerRemoved() {} },
-        admission: new Admission()
+        admission: new AdmissionControl()
       }
     )
     this.#server = new GrpcServer({

@@ -6,7 +6,7 @@ import grpc from '../../../plugins/grpc/index.js'
 import peers from '../../../plugins/peers/index.js'
 import { definePlugin, HealthCheck, MetricsSource, type Plugin } from '../../../src/kernel/index.js'
 import { Kernel } from '../../../src/kernel/kernel.js'
-import { callNode, NodeCalls, NodeService, PeerLink } from '../../../src/peers/index.js'
+import { callNode, NodeCalls, NodeService, PeerConnectivity } from '../../../src/peers/index.js'
 import { GrpcService, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { freePorts } from '../../support/free-ports.js'
 import { startNode } from './transports.js'
@@ -76,8 +76,8 @@ t.test('a node serves both client methods and node-only methods to its peers unt
   t.equal(await b.call('a', forNodes.path), 'b', 'the address comes from the handshake')
   t.equal(await a.call(portB, forClients.path), 'x')
   const { services: of } = b.kernel
-  of.get(PeerLink).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
-  t.equal(of.get(PeerLink).problem, undefined)
+  of.get(PeerConnectivity).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
+  t.equal(of.get(PeerConnectivity).problem, undefined)
   const health = of.all(HealthCheck).find(({ name }) => name === 'peers')
   t.match((await health!.check()).details, { 'node.a': /connected/ })
   const measured = of.all(MetricsSource).flatMap(source => [...source.measurements()])
@@ -91,7 +91,7 @@ t.test('logs an actionable warning if the internal port is in use', async t => {
   await start(t, 'a', port)
   const output: string[] = []
   const b = await start(t, 'b', port, { output })
-  t.match(b.kernel.services.get(PeerLink).problem, /is already in use by another process/)
+  t.match(b.kernel.services.get(PeerConnectivity).problem, /is already in use by another process/)
   t.match(output.join(''), /peers cannot reach this node/)
   t.equal(await b.call(port, forNodes.path), 'b', 'the node can still call others')
 })

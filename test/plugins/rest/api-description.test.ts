@@ -1,5 +1,5 @@
 import t from 'tap'
-import { findMismatch } from '../../../plugins/rest/openapi/find-mismatch.js'
+import { findViolation } from '../../../plugins/rest/openapi/find-violation.js'
 import type { JsonSchema } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { inject, serve } from './fixtures.js'
@@ -103,7 +103,7 @@ function* findProblems(path: string, described: Described): Iterable<string> {
     for (const [type, { schema = {}, example }] of Object.entries(content)) {
       if (!type.endsWith('json')) continue
       if (example === undefined) yield 'lacks an example'
-      else if (findMismatch(schema, example))
+      else if (findViolation(schema, example))
         yield `has an example that does not match its schema: ${JSON.stringify(example)}`
     }
   }

@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
-import { createGuard } from '../../../plugins/rest/access/guard.js'
+import { createAuthGuard } from '../../../plugins/rest/access/guard.js'
 import { loginRoutes, plainLoginPage } from '../../../plugins/rest/access/login-routes.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
 import { ManualClock, readBundledFile, systemClock } from '../../../src/kernel/index.js'
@@ -26,7 +26,7 @@ async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
   const { gate, deleteAll } = accessControl({ shop: ['READ_EVENTS@own'] })
   const options = { gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined }
   const log = new ErrorLog()
-  const http = listener(t, { contextPath: '/base', log, guard: createGuard(options) })
+  const http = listener(t, { contextPath: '/base', log, guard: createAuthGuard(options) })
   const routes = changes.map(change => ({ ...ROUTE, ...change }))
   await http.listen(routes)
   const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'application/json' }
@@ -190,7 +190,7 @@ t.test(
   async t => {
     const { gate } = accessControl({})
     const clock = new ManualClock()
-    const guard = createGuard({ gate, sessions: new Sessions(clock, 1000), clientOf: () => undefined })
+    const guard = createAuthGuard({ gate, sessions: new Sessions(clock, 1000), clientOf: () => undefined })
     const http = listener(t, { clock, guard })
     await http.listen([{ ...ROUTE, method: 'POST', operation: 'OPEN' }])
     const openConnections = () => [...http.measurements()][0]!.value
@@ -222,7 +222,11 @@ t.test('with access control, a reconnect request applies only to the context tha
   const { messaging } = messagingWith()
   const clients = ['own', 'other'].map(context => connectClient(messaging, { context }))
   const { gate } = accessControl({ admin: ['USE_CONTEXT@*'] })
-  const guard = createGuard({ gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined })
+  const guard = createAuthGuard({
+    gate,
+    sessions: new Sessions(systemClock, 1000),
+    clientOf: () => undefined
+  })
   const http = listener(t, { guard })
   await http.listen(clientRoutes(messaging))
   const reconnect = async (query: string) => {

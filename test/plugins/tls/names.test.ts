@@ -11,7 +11,7 @@ import {
   subjectOf,
   uriOf
 } from '../../../plugins/tls/material/names.js'
-import type { PortConfig } from '../../../plugins/tls/port-config.js'
+import type { TlsPortConfig } from '../../../plugins/tls/port-config.js'
 import { TlsPortState } from '../../../plugins/tls/tls-port-state.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { missingProgram } from '../../support/client-checks.js'
@@ -76,9 +76,9 @@ t.test(
   { skip },
   async t => {
     const presented = certificate(t, '/CN=guest', 'URI:spiffe://shop/orders')
-    const clientOf = (principal: PortConfig['principal'], authorized = true) => {
+    const clientOf = (principal: TlsPortConfig['principal'], authorized = true) => {
       const options = { clock: systemClock, log: silentLogger }
-      const port = new TlsPortState({ port: 'grpc', principal } as PortConfig, undefined as never, options)
+      const port = new TlsPortState({ port: 'grpc', principal } as TlsPortConfig, undefined as never, options)
       return port.clientOf({ authorized, getPeerX509Certificate: () => presented } as unknown as Socket)
     }
     t.equal(clientOf('cn'), 'guest')

@@ -2,7 +2,7 @@ import {
   type Consensus,
   NotLeaderError,
   NotStoredError,
-  RetryReadError
+  RetryableReadError
 } from '../../../src/consensus/index.js'
 import { StorageBusyError, StorageFullError } from '../../../src/storage/index.js'
 import type { AppendOperation, LoggedValue } from '../history/operation.js'
@@ -31,7 +31,7 @@ const CERTAIN = [
   NotStoredError,
   StorageBusyError,
   StorageFullError,
-  RetryReadError
+  RetryableReadError
 ]
 
 export function isCertainFailure(error: unknown): boolean {

@@ -4,9 +4,9 @@ import t from 'tap'
 import { type FileSystem, type OpenFile, StorageFullError } from '../../../src/storage/index.js'
 import { BlockWriter, encodedBytesMax } from '../../../src/storage/journal/block-format.js'
 import { JournalBlockReader } from '../../../src/storage/journal/block-reader.js'
+import { EntryRunList } from '../../../src/storage/journal/entry-run-list.js'
 import { RECORD_SERIAL_OFFSET } from '../../../src/storage/journal/record-format.js'
-import { RunList } from '../../../src/storage/journal/run-list.js'
-import { TailRing } from '../../../src/storage/journal/tail-ring.js'
+import { TailCache } from '../../../src/storage/journal/tail-cache.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import {
   entries,
@@ -26,7 +26,7 @@ t.test('a run list matches a plain array after arbitrary truncations at both end
   )
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), steps => {
-      const list = new RunList()
+      const list = new EntryRunList()
       let model: { first: number; count: number; position: number; length: number }[] = []
       let next = 1
       let position = 0
@@ -66,7 +66,7 @@ t.test('a run list matches a plain array after arbitrary truncations at both end
 t.test('the ring buffer returns the newest writes exactly as they were written to disk', async t => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 900 }), { maxLength: 200 }), lengths => {
-      const ring = new TailRing(2000)
+      const ring = new TailCache(2000)
       const written: { position: number; length: number; record: Buffer }[] = []
       let position = 0
       for (const length of lengths) {
@@ -86,7 +86,7 @@ t.test('the ring buffer returns the newest writes exactly as they were written t
       return isNewest && found.every((each, i) => each === undefined || each.equals(written[i]!.record))
     })
   )
-  t.equal(new TailRing(2000).reserve(3000).length, 3000, 'a large write gets its own buffer')
+  t.equal(new TailCache(2000).reserve(3000).length, 3000, 'a large write gets its own buffer')
 })
 
 t.test('the newest entries are read from memory, and older ones from disk', async t => {
@@ -360,7 +360,7 @@ t.test('a failure to roll back a write on a full disk is fatal', async t => {
 })
 
 t.test('a run list grows when relocations split its runs', async t => {
-  const list = new RunList()
+  const list = new EntryRunList()
   list.push(1, 100, { serial: 1, position: 0, length: 10 })
   for (let index = 2; index <= 100; index += 2)
     list.replace(index, 1, { serial: 2, position: index, length: 1 })

@@ -8,7 +8,7 @@ import { NodeFileSystem } from '../../../src/storage/node-file-system.js'
 import { EventSegments } from '../../../src/storage/segments/event-segments.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
-import { SYNC_AHEAD_BYTES } from '../../../src/storage/segments/write/segment-writer.js'
+import { BYTES_PER_SYNC } from '../../../src/storage/segments/write/segment-writer.js'
 import { StorageFullError } from '../../../src/storage/storage-errors.js'
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import { checkpoint, countOperations, FRAME, fileOf, MIB, newDisk, openEmpty, reopen } from './stores.js'
@@ -193,7 +193,7 @@ t.test(
     const segments = await openEmpty(disk, { segmentBytesMax: 64 * MIB })
     const syncs = countOperations(disk, 'sync')
     const model = new Model()
-    model.append(segments, [SYNC_AHEAD_BYTES - MIB])
+    model.append(segments, [BYTES_PER_SYNC - MIB])
     await segments.flush()
     await setImmediate()
     t.equal(syncs.count, 0)
@@ -203,7 +203,7 @@ t.test(
     t.equal(syncs.count, 1)
     const failure = new Error('the disk is gone')
     disk.injectFault(operation => (operation === 'sync' ? failure : undefined))
-    model.append(segments, [SYNC_AHEAD_BYTES])
+    model.append(segments, [BYTES_PER_SYNC])
     await segments.flush()
     await setImmediate()
     disk.injectFault(undefined)

@@ -16,7 +16,7 @@ import {
   RecordHeaderEncoder,
   unsupportedFormat
 } from '../../../src/storage/segments/format/record-header.js'
-import { crc32OfEight, crc32OfFour } from '../../../src/storage/segments/format/short-crc32.js'
+import { crc32Of4Bytes, crc32Of8Bytes } from '../../../src/storage/segments/format/short-crc32.js'
 import { parseSegmentFileName, segmentFileName } from '../../../src/storage/segments/segment.js'
 import { Model } from './transactions.js'
 
@@ -34,8 +34,8 @@ t.test('the short CRC-32 matches zlib', async t => {
     t,
     fc.property(fc.uint8Array({ minLength: 12, maxLength: 12 }), u32, (array, seed) => {
       return (
-        crc32OfEight(seed, array, 1) >>> 0 === crc32(array.subarray(1, 9), seed) &&
-        crc32OfFour(seed, array, 7) >>> 0 === crc32(array.subarray(7, 11), seed)
+        crc32Of8Bytes(seed, array, 1) >>> 0 === crc32(array.subarray(1, 9), seed) &&
+        crc32Of4Bytes(seed, array, 7) >>> 0 === crc32(array.subarray(7, 11), seed)
       )
     })
   )

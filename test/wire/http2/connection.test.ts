@@ -5,7 +5,7 @@ import { okTrailers, responseHeaders } from '../../../src/wire/http2/grpc/respon
 import { EncoderTable, encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
 import { FieldDecoder } from '../../../src/wire/http2/hpack/field-decoder.js'
 import type { Http2Stream, RequestHandler, RequestHead } from '../../../src/wire/http2/index.js'
-import { ErrorCode, PREFACE } from '../../../src/wire/http2/protocol.js'
+import { Http2ErrorCode, PREFACE } from '../../../src/wire/http2/protocol.js'
 import { connectionOptions } from './support/body-server.js'
 import { FakeSocket, frame, postRequest, type SentFrame, setting, uint32 } from './support/fake-socket.js'
 
@@ -369,20 +369,20 @@ t.test(
     const complete = frame(1, 5, 1, postRequest)
     const trailers = frame(1, 5, 1, encodeLiteralFields([['note', 'late']]))
     t.same(errorsAfter(complete), [])
-    t.same(errorsAfter(complete, frame(0, 0, 1, Buffer.of(1))), [{ reset: ErrorCode.STREAM_CLOSED }])
-    t.same(errorsAfter(complete, trailers), [{ reset: ErrorCode.STREAM_CLOSED }])
+    t.same(errorsAfter(complete, frame(0, 0, 1, Buffer.of(1))), [{ reset: Http2ErrorCode.STREAM_CLOSED }])
+    t.same(errorsAfter(complete, trailers), [{ reset: Http2ErrorCode.STREAM_CLOSED }])
 
     const sized = frame(1, 4, 1, Buffer.concat([postRequest, encodeLiteralFields([['content-length', '2']])]))
     t.same(errorsAfter(sized, frame(0, 1, 1, Buffer.of(1, 2))), [])
-    t.same(errorsAfter(sized, frame(0, 1, 1, Buffer.of(1))), [{ reset: ErrorCode.PROTOCOL_ERROR }])
+    t.same(errorsAfter(sized, frame(0, 1, 1, Buffer.of(1))), [{ reset: Http2ErrorCode.PROTOCOL_ERROR }])
 
     const badPath = Buffer.concat([Buffer.of(0x83, 0x86), encodeLiteralFields([[':path', '/a\nb']])])
-    t.same(errorsAfter(frame(1, 5, 1, badPath)), [{ reset: ErrorCode.PROTOCOL_ERROR }])
+    t.same(errorsAfter(frame(1, 5, 1, badPath)), [{ reset: Http2ErrorCode.PROTOCOL_ERROR }])
 
     const largestWindow = frame(8, 0, 1, uint32(2 ** 31 - 1 - 65_535))
     t.same(errorsAfter(complete, largestWindow), [])
     t.same(errorsAfter(complete, largestWindow, frame(4, 0, 0, setting(4, 65_536))), [
-      { goAway: ErrorCode.FLOW_CONTROL_ERROR }
+      { goAway: Http2ErrorCode.FLOW_CONTROL_ERROR }
     ])
   }
 )
@@ -397,7 +397,7 @@ t.test('a client that exceeds the connection window is disconnected', async t =>
     .send(data)
     .frames()
     .find(({ type }) => type === 7)!
-  t.same([socket.isEnded, goAway.payload.readUInt32BE(4)], [true, ErrorCode.FLOW_CONTROL_ERROR])
+  t.same([socket.isEnded, goAway.payload.readUInt32BE(4)], [true, Http2ErrorCode.FLOW_CONTROL_ERROR])
 })
 
 t.test('a client without a header table can decode every response', async t => {

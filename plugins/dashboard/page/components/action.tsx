@@ -38,7 +38,7 @@ export function ActionButton({ label, run, isPossible = true, isOn }: ActionProp
 }
 
 /** Shows the result of the last change. An error stays visible until it is dismissed. */
-export function Notice() {
+export function NoticeToast() {
   const shown = notice.value
   const dismiss = () => {
     notice.value = undefined

@@ -3,7 +3,7 @@ import type { EventPage, StoredEvent } from '../../state.js'
 import { Button, DescriptionList, ErrorMessage, Heading } from '../components/layout.js'
 import { ScrollPanel, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { formatBytes, MISSING } from '../format.js'
+import { formatBytes, NO_VALUE } from '../format.js'
 import { encodeQueryString, link, navigate, route, updateParameters } from '../route.js'
 import { useJson } from '../server.js'
 import { decodeBase64, FORMATS, formatPayload, guessFormat } from './payload-text.js'
@@ -84,7 +84,7 @@ export function EventDetails({ context, aggregate, at }: EventDetailsProps) {
 /** Renders links to the other events with the same aggregate or tags. */
 export function relatedLinks(context: string, { aggregate, aggregateType, sequence, tags }: StoredEvent) {
   if (tags.length > 0) return tagLinks(context, tags)
-  if (aggregateType === '' || aggregate === '') return aggregate || MISSING
+  if (aggregateType === '' || aggregate === '') return aggregate || NO_VALUE
   return (
     <>
       <a href={link('events', { context, aggregate })}>{aggregate}</a>

@@ -4,7 +4,7 @@ import { Field, submittedValues } from '../components/form.js'
 import { Button, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { isUtc, Time, toDateTimeInputValue } from '../components/time.js'
-import { formatBytes, MISSING, shorten } from '../format.js'
+import { formatBytes, NO_VALUE, shorten } from '../format.js'
 import { encodeQueryString, link, navigate, route } from '../route.js'
 import { useJson } from '../server.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
@@ -124,5 +124,7 @@ function EventList({ context }: { context: string }) {
 
 function preview({ payloadBase64 }: StoredEvent): string {
   const payload = decodeBase64(payloadBase64)
-  return guessFormat(payload) === 'Hex' ? '(binary)' : shorten(formatPayload(payload, 'Text'), 100) || MISSING
+  return guessFormat(payload) === 'Hex'
+    ? '(binary)'
+    : shorten(formatPayload(payload, 'Text'), 100) || NO_VALUE
 }

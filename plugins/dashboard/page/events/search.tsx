@@ -4,12 +4,12 @@ import { submittedValues } from '../components/form.js'
 import { Button, DescriptionList, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { type Column, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { formatCount, MISSING, shorten } from '../format.js'
+import { formatCount, NO_VALUE, shorten } from '../format.js'
 import { encodeQueryString, link, navigate, route } from '../route.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
 import { tagLinks } from './event-details.js'
 import { completions, toQuery } from './query-text.js'
-import { type Row, useSearch } from './use-search.js'
+import { type SearchResultRow, useSearch } from './use-search.js'
 
 const EXAMPLES = {
   'Recent events of a type': 'payloadType contains "Order" | last hour',
@@ -128,10 +128,10 @@ function eventColumns(columns: readonly string[]): string[] {
 }
 
 /** Defines a result column. If the rows are whole events, `context` is set so that a cell can link to its event. */
-function columnOf(title: string, context: string | undefined): Column<Row> {
-  const text = ({ value }: Row) =>
-    shorten(String(value[title] ?? MISSING), context === undefined ? 2000 : 120)
-  const inAggregate = (row: Row, at?: string) =>
+function columnOf(title: string, context: string | undefined): Column<SearchResultRow> {
+  const text = ({ value }: SearchResultRow) =>
+    shorten(String(value[title] ?? NO_VALUE), context === undefined ? 2000 : 120)
+  const inAggregate = (row: SearchResultRow, at?: string) =>
     row.value.aggregateType ? (
       <a href={link('events', { context, aggregate: String(row.value.aggregateIdentifier), at })}>
         {text(row)}
@@ -162,7 +162,7 @@ function columnOf(title: string, context: string | undefined): Column<Row> {
   }
 }
 
-function tagsOf({ value }: Row): string[] {
+function tagsOf({ value }: SearchResultRow): string[] {
   try {
     return JSON.parse(String(value.tags))
   } catch {

@@ -10,23 +10,23 @@ const CLIENT_TOKEN = crypto.getRandomValues(new Uint32Array(4)).join('-')
 
 type Value = string | number | boolean | null
 
-export interface Row {
+export interface SearchResultRow {
   readonly idValues: readonly Value[]
   readonly sortValues?: readonly Value[]
   readonly value: Readonly<Record<string, Value>>
   readonly deleted?: boolean
 }
 
-export interface Results {
+export interface SearchResults {
   readonly columns: readonly string[]
   /** Sorted by `sortValues`, in descending order. */
-  readonly rows: readonly Row[]
+  readonly rows: readonly SearchResultRow[]
   /** `following` means that all stored events have been searched and the stream is still open. */
   readonly phase: 'searching' | 'following' | 'ended'
   readonly error?: string
 }
 
-const INITIAL_RESULTS: Results = { columns: [], rows: [], phase: 'searching' }
+const INITIAL_RESULTS: SearchResults = { columns: [], rows: [], phase: 'searching' }
 
 /**
  * Runs `/v1/search` with the given URL parameters until the component unmounts or `isStopped` is set. A live search occupies one of the
@@ -35,7 +35,7 @@ const INITIAL_RESULTS: Results = { columns: [], rows: [], phase: 'searching' }
 export function useSearch(
   parameters: string,
   { isLive, isStopped }: { isLive: boolean; isStopped: boolean }
-): Results {
+): SearchResults {
   const [results, setResults] = useState(INITIAL_RESULTS)
   useEffect(
     () =>
@@ -54,9 +54,9 @@ export function useSearch(
 async function search(
   parameters: string,
   controller: AbortController,
-  show: (results: Results) => void
+  show: (results: SearchResults) => void
 ): Promise<void> {
-  const rows = new Map<string, Row>()
+  const rows = new Map<string, SearchResultRow>()
   let results = INITIAL_RESULTS
   let timer: number | undefined
   const draw = () => {
@@ -87,7 +87,7 @@ async function search(
   draw()
 }
 
-function applyRow(rows: Map<string, Row>, row: Row): void {
+function applyRow(rows: Map<string, SearchResultRow>, row: SearchResultRow): void {
   const id = JSON.stringify(row.idValues)
   if (row.deleted) rows.delete(id)
   else rows.set(id, row)
@@ -100,7 +100,10 @@ function exactIntegers(_key: string, value: unknown, context?: { source?: string
   return Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value
 }
 
-function descending({ sortValues: one = [] }: Row, { sortValues: other = [] }: Row): number {
+function descending(
+  { sortValues: one = [] }: SearchResultRow,
+  { sortValues: other = [] }: SearchResultRow
+): number {
   const at = one.findIndex((value, i) => value !== other[i])
   if (at < 0) return 0
   return (one[at] ?? '') < (other[at] ?? '') ? 1 : -1

@@ -1,12 +1,12 @@
-import type { Client, Connection, State } from '../../state.js'
+import type { Client, ConnectionStats, State } from '../../state.js'
 import { ActionButton } from '../components/action.js'
 import { Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { formatNames, formatPairs, MISSING } from '../format.js'
+import { formatNames, formatPairs, NO_VALUE } from '../format.js'
 import { type Application, applications, disconnectedStatus, sum } from '../history.js'
 import { link, route } from '../route.js'
-import { sendChange, url } from '../server.js'
+import { sendMutation, url } from '../server.js'
 import { HandlerTable } from './handlers.js'
 import { ProcessorTable } from './processor-table.js'
 
@@ -45,7 +45,7 @@ export function Applications({ state }: { state: State }) {
 
 export function ApplicationTable() {
   const total =
-    (select: (row: Connection) => number) =>
+    (select: (row: ConnectionStats) => number) =>
     ({ connections }: Application) =>
       connections.length === 0 ? undefined : sum(connections, select)
   return (
@@ -84,7 +84,7 @@ export function ApplicationTable() {
 function InstanceTable({ clients, state }: { clients: readonly Client[] | undefined; state: State }) {
   const controllable = new Set(state.contexts.filter(row => row.maySteer).map(row => row.name))
   const reconnect = ({ id, context }: Client) =>
-    sendChange('PATCH', url`v1/instructions?client=${id}&context=${context}`)
+    sendMutation('PATCH', url`v1/instructions?client=${id}&context=${context}`)
   return (
     <Table
       title="Instances"
@@ -96,8 +96,8 @@ function InstanceTable({ clients, state }: { clients: readonly Client[] | undefi
         { title: 'Application', cell: row => row.application },
         { title: 'Context', cell: row => row.context },
         { title: 'Node', cell: row => row.node },
-        { title: 'Tags', cell: row => formatPairs(row.tags) || MISSING },
-        { title: 'Library', cell: row => row.version || MISSING },
+        { title: 'Tags', cell: row => formatPairs(row.tags) || NO_VALUE },
+        { title: 'Library', cell: row => row.version || NO_VALUE },
         controllable.size > 0 && {
           title: 'Actions',
           kind: 'actions',

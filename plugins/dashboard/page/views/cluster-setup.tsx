@@ -1,16 +1,16 @@
 import type { JoinClusterBody } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
 import { Field, Form, type FormValues } from '../components/form.js'
-import { sendChange, url } from '../server.js'
+import { sendMutation, url } from '../server.js'
 import { DcbField } from './context-forms.js'
 
 /** The overview of a node that is not in a cluster yet. */
 export function ClusterSetup({ state: { node, notJoined, mayAdminister } }: { state: State }) {
   const server = location.origin + location.pathname.replace(/\/$/, '')
   const initialise = ({ context, dcb }: FormValues) =>
-    sendChange('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)
+    sendMutation('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)
   const join = ({ host, port }: FormValues) =>
-    sendChange<JoinClusterBody>('POST', 'v1/cluster', {
+    sendMutation<JoinClusterBody>('POST', 'v1/cluster', {
       internalHostName: host!,
       internalGrpcPort: Number(port)
     })

@@ -5,9 +5,9 @@ import { DialogButton } from '../components/dialog.js'
 import { Field, type FormValues, Select } from '../components/form.js'
 import { formatNames, formatPairs, roleName } from '../format.js'
 import { navigate } from '../route.js'
-import { sendChange, url } from '../server.js'
+import { sendMutation, url } from '../server.js'
 import { ROLES } from './member-forms.js'
-import { PreserveField, preserveQueryString } from './preserve-field.js'
+import { PreserveStoreField, preserveQueryString } from './preserve-field.js'
 
 const ROLE_FIELD = 'role:'
 
@@ -18,7 +18,7 @@ export function canChangeCluster({ mayAdminister, isAdminNode }: State): boolean
 
 export function CreateContext({ state }: { state: State }) {
   const run = (values: FormValues) =>
-    sendChange<CreateContextBody>('POST', 'v1/context', {
+    sendMutation<CreateContextBody>('POST', 'v1/context', {
       context: values.name!,
       dcbContext: 'dcb' in values,
       ...(values.group ? { replicationGroup: values.group } : { roles: rolesOf(values) }),
@@ -36,7 +36,7 @@ export function CreateContext({ state }: { state: State }) {
 
 export function CreateGroup({ state }: { state: State }) {
   const run = (values: FormValues) =>
-    sendChange<CreateGroupBody>('POST', 'v1/replicationgroups', {
+    sendMutation<CreateGroupBody>('POST', 'v1/replicationgroups', {
       name: values.name!,
       roles: rolesOf(values)
     })
@@ -51,7 +51,7 @@ export function CreateGroup({ state }: { state: State }) {
 export function EditProperties({ context: { name, metaData } }: { context: ContextState }) {
   const run = (values: FormValues) => {
     const changed = Object.entries(propertiesOf(values)).filter(([key, value]) => metaData[key] !== value)
-    return sendChange('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
+    return sendMutation('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
   }
   return (
     <DialogButton label="Edit properties" title={`Properties of ${name}`} submit="Save" run={run}>
@@ -91,7 +91,7 @@ export function DcbField() {
 /** A delete button with a confirmation dialog. The children describe what will be lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
   const run = async (values: FormValues) => {
-    const message = await sendChange('DELETE', path + preserveQueryString(values))
+    const message = await sendMutation('DELETE', path + preserveQueryString(values))
     navigate('contexts')
     return message
   }
@@ -104,7 +104,7 @@ function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' 
       run={run}
     >
       <p>{children}</p>
-      <PreserveField noun="context" />
+      <PreserveStoreField noun="context" />
     </DialogButton>
   )
 }

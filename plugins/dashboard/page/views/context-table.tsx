@@ -1,7 +1,7 @@
 import type { ContextState, ReplicationState, State } from '../../state.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatAddress, formatBytes, formatCount, formatDuration, MISSING, roleName } from '../format.js'
+import { formatAddress, formatBytes, formatCount, formatDuration, NO_VALUE, roleName } from '../format.js'
 import { link } from '../route.js'
 import { processorLink } from './processor-table.js'
 
@@ -13,7 +13,7 @@ export function ContextTable({ state }: { state: State }) {
       textOf={row => `${row.name} ${row.replicationGroup} ${row.roles.map(({ node }) => node)}`}
       columns={[
         { title: 'Context', cell: nameOf },
-        { title: 'Members', cell: row => <Members of={row} leader={row.leader} state={state} /> },
+        { title: 'Members', cell: row => <MemberList of={row} leader={row.leader} state={state} /> },
         { title: 'Slowest replica', cell: row => replicaLag(row, state) },
         { title: 'Events', value: ({ store }) => store && store.lastToken - store.firstToken + 1 },
         { title: 'Size', value: ({ store }) => store?.bytes, format: formatBytes },
@@ -23,7 +23,7 @@ export function ContextTable({ state }: { state: State }) {
   )
 }
 
-export function Members({
+export function MemberList({
   of,
   leader,
   state
@@ -65,7 +65,7 @@ export function PendingChange({ of, state }: { of: ReplicationState; state: Stat
 }
 
 /** Lists the admin nodes, from which the user can view and change the whole cluster. Shown only if this node is not in `_admin`. */
-export function AdminNodes({ state }: { state: State }) {
+export function AdminNodeHint({ state }: { state: State }) {
   if (state.isAdminNode || !state.isInitialised) return null
   const admins = state.nodes
     .filter(node => node.process?.isAdminNode)
@@ -93,7 +93,7 @@ function nameOf({ name, replicationGroup }: ContextState) {
 
 function replicaLag({ roles }: ContextState, state: State) {
   const [slowest] = roles.toSorted((one, other) => (other.behindEntries ?? -1) - (one.behindEntries ?? -1))
-  if (slowest?.behindEntries === undefined || roles.some(({ node }) => isDown(node, state))) return MISSING
+  if (slowest?.behindEntries === undefined || roles.some(({ node }) => isDown(node, state))) return NO_VALUE
   return slowest.behindEntries === 0
     ? 'Up to date'
     : `${formatCount(slowest.behindEntries, 'entry', 'entries')}, ${formatDuration(slowest.behindMs)}`
@@ -103,7 +103,7 @@ function slowestProcessor({ name }: ContextState, { processors }: State) {
   const [slowest] = processors
     .filter(row => row.context === name && row.behindEvents !== undefined)
     .sort((one, other) => other.behindEvents! - one.behindEvents!)
-  if (slowest === undefined) return MISSING
+  if (slowest === undefined) return NO_VALUE
   return (
     <>
       {processorLink(slowest)}

@@ -11,7 +11,7 @@ import {
   DeleteGroup,
   EditProperties
 } from './context-forms.js'
-import { AdminNodes, ContextTable, isDown, Members, PendingChange } from './context-table.js'
+import { AdminNodeHint, ContextTable, isDown, MemberList, PendingChange } from './context-table.js'
 import { AddMember, MemberActions } from './member-forms.js'
 import { ProcessorTable } from './processor-table.js'
 import { TransformationTables } from './transformation-tables.js'
@@ -50,7 +50,7 @@ export function Contexts({ state }: { state: State }) {
           </>
         )}
       </Heading>
-      <AdminNodes state={state} />
+      <AdminNodeHint state={state} />
       <ContextTable state={state} />
       {state.groups.length > 0 && (
         <Table
@@ -59,7 +59,7 @@ export function Contexts({ state }: { state: State }) {
           textOf={row => `${row.name} ${row.contexts}`}
           columns={[
             { title: 'Group', cell: row => <a href={link('contexts', { group: row.name })}>{row.name}</a> },
-            { title: 'Members', cell: row => <Members of={row} state={state} /> },
+            { title: 'Members', cell: row => <MemberList of={row} state={state} /> },
             { title: 'Contexts', cell: row => formatNames(row.contexts) }
           ]}
         />

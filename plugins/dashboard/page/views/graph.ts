@@ -6,7 +6,7 @@ import { link } from '../route.js'
 const BOXES_MAX = 7
 
 /** An application, node or context in the topology diagram. */
-export interface Box {
+export interface GraphNode {
   readonly name: string
   readonly note: string
   readonly href: string
@@ -71,7 +71,7 @@ export function buildGraph(state: State, applications: readonly Application[]) {
 }
 
 /** If there are too many boxes, merges surplus healthy boxes into one. In the result, `rows` maps each name to its row in the diagram. */
-function fold(all: readonly Box[], noun: string, href: string) {
+function fold(all: readonly GraphNode[], noun: string, href: string) {
   const healthy = all.filter(({ severity }) => severity === 'works')
   const freeRows = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
   const folded = new Set(healthy.length > freeRows + 1 ? healthy.slice(freeRows) : [])
@@ -88,7 +88,7 @@ function fold(all: readonly Box[], noun: string, href: string) {
   return { boxes, rows }
 }
 
-function applicationBox(application: Application): Box {
+function applicationBox(application: Application): GraphNode {
   const { name, connections } = application
   const href = link('applications', { name })
   if (connections.length === 0)
@@ -101,7 +101,7 @@ function applicationBox(application: Application): Box {
   return { name, href, note: `${note}, errors`, severity: 'degraded' }
 }
 
-function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): Box {
+function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): GraphNode {
   const href = link('settings', { nodes: name })
   if (!connected) return { name, href, note: 'Not connected', severity: 'broken' }
   const finding = verdict.findings.find(({ nodes }) => nodes.includes(name))
@@ -119,7 +119,7 @@ function contextBox(
   { name, store, roles }: ContextState,
   { verdict }: State,
   down: ReadonlySet<string>
-): Box {
+): GraphNode {
   // A down node may break one context and merely degrade others. The health report then omits the degraded ones, so detect them here.
   const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
     ? 'degraded'

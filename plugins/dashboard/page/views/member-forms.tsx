@@ -2,8 +2,8 @@ import type { Group, Member, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { type FormValues, Select } from '../components/form.js'
 import { formatNames, roleName } from '../format.js'
-import { sendChange, url } from '../server.js'
-import { PreserveField, preserveQueryString } from './preserve-field.js'
+import { sendMutation, url } from '../server.js'
+import { PreserveStoreField, preserveQueryString } from './preserve-field.js'
 
 export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY', 'SECONDARY']
 
@@ -34,9 +34,9 @@ interface MemberProps {
 export function MemberActions({ group, member, couldLead }: MemberProps & { couldLead: boolean }) {
   const { node } = member
   const lead = () =>
-    sendChange('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
+    sendMutation('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
   const remove = (values: FormValues) =>
-    sendChange('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQueryString(values))
+    sendMutation('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQueryString(values))
   return (
     <>
       {couldLead && (
@@ -59,7 +59,7 @@ export function MemberActions({ group, member, couldLead }: MemberProps & { coul
         run={remove}
       >
         <p>The node will delete its replica of the events.</p>
-        {group.name !== '_admin' && <PreserveField noun="node" />}
+        {group.name !== '_admin' && <PreserveStoreField noun="node" />}
         <Scope group={group} />
       </DialogButton>
     </>
@@ -88,5 +88,5 @@ function Scope({ group: { contexts } }: { group: Group }) {
 }
 
 function setRole({ name }: Group, node: string, role: string): Promise<string> {
-  return sendChange('POST', url`v1/replicationgroups/${name}/${node}?role=${role}`)
+  return sendMutation('POST', url`v1/replicationgroups/${name}/${node}?role=${role}`)
 }

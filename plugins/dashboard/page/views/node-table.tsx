@@ -2,9 +2,9 @@ import type { NodeState, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatAddress, formatBytes, formatDuration, formatPairs, MISSING } from '../format.js'
+import { formatAddress, formatBytes, formatDuration, formatPairs, NO_VALUE } from '../format.js'
 import { sum } from '../history.js'
-import { sendChange, url } from '../server.js'
+import { sendMutation, url } from '../server.js'
 
 export function NodeTable({ state, offersRemoval = false }: { state: State; offersRemoval?: boolean }) {
   const { contexts, connections } = state
@@ -44,8 +44,8 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
           title: 'Internal address',
           cell: node => formatAddress(node.internalHostName, node.grpcInternalPort)
         },
-        { title: 'HTTP', cell: node => node.httpPort || MISSING },
-        { title: 'Version', cell: node => node.process?.version ?? MISSING },
+        { title: 'HTTP', cell: node => node.httpPort || NO_VALUE },
+        { title: 'Version', cell: node => node.process?.version ?? NO_VALUE },
         { title: 'Last backup', cell: backupOf },
         offersRemoval && {
           title: 'Actions',
@@ -58,7 +58,7 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
 }
 
 function backupOf({ process }: NodeState) {
-  if (process?.backup === undefined) return MISSING
+  if (process?.backup === undefined) return NO_VALUE
   const { ageSeconds, hasFailed, isStale } = process.backup
   const age = ageSeconds === undefined ? 'None' : `${formatDuration(ageSeconds * 1000)} ago`
   if (hasFailed) return <Status is="degraded">{age}; the last attempt failed</Status>
@@ -77,7 +77,7 @@ export function RemoveNode({ label, name }: { label: string; name: string }) {
       title={`Remove ${name} from the cluster`}
       submit="Remove node"
       confirm={name}
-      run={() => sendChange('DELETE', url`v1/cluster/${name}`)}
+      run={() => sendMutation('DELETE', url`v1/cluster/${name}`)}
     >
       <p>The node will leave all of its contexts and lose its replicas of their events.</p>
     </DialogButton>

@@ -1,10 +1,10 @@
 import type { State } from '../../state.js'
 import { Tile } from '../components/layout.js'
-import { formatCount, formatNames, formatNumber, MISSING } from '../format.js'
-import { applications, type Sample, samples, sum, unresponsiveNodes } from '../history.js'
+import { formatCount, formatNames, formatNumber, NO_VALUE } from '../format.js'
+import { applications, type RateSample, samples, sum, unresponsiveNodes } from '../history.js'
 import { ApplicationTable } from './applications.js'
 import { ClusterSetup } from './cluster-setup.js'
-import { AdminNodes, ContextTable } from './context-table.js'
+import { AdminNodeHint, ContextTable } from './context-table.js'
 import { FindingCard, HealthSummary } from './findings.js'
 import { NodeTable } from './node-table.js'
 import { Topology } from './topology.js'
@@ -36,7 +36,7 @@ export function Overview({ state }: { state: State }) {
       {state.verdict.findings.map(finding => (
         <FindingCard key={finding.title} finding={finding} state={state} />
       ))}
-      <AdminNodes state={state} />
+      <AdminNodeHint state={state} />
       <div class="tiles">
         <RateTile label="Events stored per second" metric="events" without={briefly(unmeasured, 'context')} />
         <RateTile
@@ -60,7 +60,7 @@ function briefly(all: readonly string[], noun: string): string | undefined {
 
 interface RateTileProps {
   readonly label: string
-  readonly metric: Exclude<keyof Sample, 'atMs'>
+  readonly metric: Exclude<keyof RateSample, 'atMs'>
   /** The nodes or contexts that are missing from the total, if any. */
   readonly without: string | undefined
 }
@@ -82,7 +82,7 @@ function RateTile({ label, metric, without }: RateTileProps) {
       label={isPartial ? `${label}, excluding ${without}` : label}
       value={
         isPartial && newest[metric] === 0
-          ? MISSING
+          ? NO_VALUE
           : `${isPartial ? '≥ ' : ''}${formatNumber(newest[metric])}`
       }
     >

@@ -1,7 +1,7 @@
 import type { FormValues } from '../components/form.js'
 
 /** The checkbox for preserving the event store when a context or member is removed. */
-export function PreserveField({ noun }: { noun: string }) {
+export function PreserveStoreField({ noun }: { noun: string }) {
   return (
     <label class="check">
       <input type="checkbox" name="preserve" />
@@ -10,7 +10,7 @@ export function PreserveField({ noun }: { noun: string }) {
   )
 }
 
-/** Returns the query string for a removal whose form has a `PreserveField`. */
+/** Returns the query string for a removal whose form has a `PreserveStoreField`. */
 export function preserveQueryString(values: FormValues): string {
   return 'preserve' in values ? '?preserveEventStore=true' : ''
 }

@@ -1,7 +1,7 @@
 import type { Processor } from '../../state.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatCount, formatDuration, formatNames, MISSING } from '../format.js'
+import { formatCount, formatDuration, formatNames, NO_VALUE } from '../format.js'
 import { link } from '../route.js'
 
 export function ProcessorTable({ processors }: { processors: readonly Processor[] }) {
@@ -31,7 +31,7 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
           )
         },
         { title: 'State', cell: renderProcessorStatus },
-        { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : MISSING) },
+        { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : NO_VALUE) },
         { title: 'Events behind', value: row => row.behindEvents },
         { title: 'Time behind', value: row => row.behindMs, format: formatDuration }
       ]}

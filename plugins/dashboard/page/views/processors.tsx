@@ -5,8 +5,8 @@ import { Select } from '../components/form.js'
 import { Heading, NotFound, Status, Tile, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatDuration, formatNames, formatNumber } from '../format.js'
-import { encodeQueryString, type Parameters, route } from '../route.js'
-import { sendChange, url } from '../server.js'
+import { encodeQueryString, type RouteParams, route } from '../route.js'
+import { sendMutation, url } from '../server.js'
 import { ProcessorTable, renderProcessorStatus, SegmentBar } from './processor-table.js'
 
 /** Shows all event processors, or the one named in the URL. */
@@ -47,7 +47,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
   const { canPlay, canPause, canSplit, canMerge } = processor
   const instruction = (path: string) => () => instruct(processor, path)
   const balance = (method: string, path: string, strategy: string) =>
-    sendChange(
+    sendMutation(
       method,
       url`v1/processors/${name}/${path}?` + encodeQueryString({ context, tokenStoreIdentifier, strategy })
     )
@@ -152,10 +152,10 @@ function remedyOf({ kind }: ProcessorWarning, { canPause, freeThreadInstances }:
 function instruct(
   { applications, name, context, tokenStoreIdentifier }: Processor,
   instruction: string,
-  more: Parameters = {}
+  more: RouteParams = {}
 ): Promise<string> {
   const path = url`v1/components/${applications[0] || '-'}/processors/${name}`
-  return sendChange(
+  return sendMutation(
     'PATCH',
     `${path}/${instruction}?${encodeQueryString({ context, tokenStoreIdentifier, ...more })}`
   )

@@ -6,7 +6,7 @@ import { type FormValues, Select } from '../components/form.js'
 import { DescriptionList, Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { sendChange, url, useJson } from '../server.js'
+import { sendMutation, url, useJson } from '../server.js'
 import { canChangeCluster } from './context-forms.js'
 import { NodeTable } from './node-table.js'
 
@@ -77,7 +77,7 @@ function LogLevels() {
   const [changes, setChanges] = useState(0)
   const { value, error } = useJson<LoggersJson>('actuator/loggers', changes)
   const setLevel = async (name: string, { level }: FormValues) => {
-    await sendChange('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
+    await sendMutation('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
     setChanges(count => count + 1)
     return `The log level of ${name} is ${level || 'inherited'} until the node restarts`
   }

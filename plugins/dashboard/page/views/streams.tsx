@@ -3,9 +3,9 @@ import { DialogButton } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import { DescriptionList, Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatNumber, MISSING } from '../format.js'
+import { formatNumber, NO_VALUE } from '../format.js'
 import { encodeQueryString, link, route } from '../route.js'
-import { sendChange, url } from '../server.js'
+import { sendMutation, url } from '../server.js'
 
 /** Shows all persistent streams, or the one named in the URL. */
 export function Streams({ state }: { state: State }) {
@@ -38,7 +38,7 @@ export function Streams({ state }: { state: State }) {
       <DescriptionList
         items={[
           ['State', statusOf(stream)],
-          ['Sequencing policy', stream.policy || MISSING],
+          ['Sequencing policy', stream.policy || NO_VALUE],
           ['Filter', stream.filter || 'All events']
         ]}
       />
@@ -49,7 +49,7 @@ export function Streams({ state }: { state: State }) {
         empty="The leader has too many segments to show here. Use /v1/persistent-streams to list them."
         columns={[
           { title: 'Segment', cell: row => row.segment },
-          { title: 'Client', cell: row => row.clientId || MISSING },
+          { title: 'Client', cell: row => row.clientId || NO_VALUE },
           { title: 'Position', kind: 'numeric', cell: row => formatNumber(row.position) },
           { title: 'Events behind', value: row => row.lag },
           stream.isInError && { title: 'Error', cell: row => row.error }
@@ -89,7 +89,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         label="Change segments"
         title={`Segments of ${id}`}
         submit="Save"
-        run={({ segments }) => sendChange('PATCH', `${path}?${encodeQueryString({ context, segments })}`)}
+        run={({ segments }) => sendMutation('PATCH', `${path}?${encodeQueryString({ context, segments })}`)}
       >
         <Field
           label="Number of segments"
@@ -105,7 +105,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         title={`Reset ${id}`}
         submit="Reset stream"
         confirm={id}
-        run={({ to }) => sendChange('POST', `${path}/reset?${encodeQueryString({ context, to })}`)}
+        run={({ to }) => sendMutation('POST', `${path}/reset?${encodeQueryString({ context, to })}`)}
       >
         <p>Resetting to an earlier position replays events. Resetting to a later one skips events.</p>
         <Field
@@ -120,7 +120,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         title={`Delete ${id}`}
         submit="Delete stream"
         confirm={id}
-        run={() => sendChange('DELETE', `${path}?${encodeQueryString({ context })}`)}
+        run={() => sendMutation('DELETE', `${path}?${encodeQueryString({ context })}`)}
       >
         <p>
           The stream's positions will be lost, and its clients will receive no more events. An application

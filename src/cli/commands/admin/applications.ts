@@ -1,6 +1,6 @@
 import type { ApplicationJson, ClientJson, SaveApplicationBody } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { byName, fittedTable, sortedTable } from './table.js'
+import { autoWidthTable, byName, sortedTable } from './table.js'
 
 export const applications: AdminCommand = {
   name: 'applications',
@@ -88,7 +88,7 @@ export const clients: AdminCommand = {
       .filter(({ context }) => context === (args.text('context') ?? context))
       .sort(byName(({ componentName, name, context }) => [componentName, name, context].join('\n')))
     if (client.isJson) return `${JSON.stringify(listed)}\n`
-    return fittedTable([['Application', 'Client', 'Context', 'Node', 'Tags'], ...listed.map(rowOf)])
+    return autoWidthTable([['Application', 'Client', 'Context', 'Node', 'Tags'], ...listed.map(rowOf)])
   }
 }
 

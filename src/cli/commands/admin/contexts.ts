@@ -7,7 +7,7 @@ import {
   describeEventDeletion,
   MEMBER_OPTIONS,
   NODE_OPTION,
-  PRESERVE_OPTION,
+  PRESERVE_STORE_OPTION,
   parseMembers,
   preserveEventStoreQuery,
   ROLE_OPTION,
@@ -95,7 +95,7 @@ export const convertContext: AdminCommand = {
 export const deleteContext: AdminCommand = {
   name: 'delete-context',
   summary: 'delete a context and all of its events',
-  options: [CONTEXT_OPTION, PRESERVE_OPTION, YES_OPTION],
+  options: [CONTEXT_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
   example: 'delete-context -c orders',
   run: async (args, client) => {
     const name = args.required('context')
@@ -118,7 +118,7 @@ export const deleteNodeFromContext: AdminCommand = {
   name: 'delete-node-from-context',
   summary: 'remove a node from a context',
   description: "The node leaves the context's replication group, and therefore every context in that group.",
-  options: [CONTEXT_OPTION, NODE_OPTION, PRESERVE_OPTION],
+  options: [CONTEXT_OPTION, NODE_OPTION, PRESERVE_STORE_OPTION],
   example: 'delete-node-from-context -c orders -n node-3',
   run: (args, client) => removeMember('/v1/context', args.required('context'), args, client)
 }

@@ -42,7 +42,7 @@ export const ROLE_OPTION: OptionDefinition = {
   description: `role of the node: ${Object.values(ROLES).join(', ')} (default: PRIMARY)`
 }
 
-export const PRESERVE_OPTION: OptionDefinition = {
+export const PRESERVE_STORE_OPTION: OptionDefinition = {
   flags: '--preserve-event-store',
   description: 'keep the event store on disk, in case the context or node is added again'
 }

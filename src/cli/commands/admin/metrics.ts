@@ -1,7 +1,7 @@
 import type { MetricJson, MetricNames } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { HttpStatusError } from './admin-client.js'
-import { table } from './table.js'
+import { fixedWidthTable } from './table.js'
 
 const PATH = '/actuator/metrics'
 
@@ -24,7 +24,7 @@ export const metrics: AdminCommand = {
       }
     }
     if (client.isJson) return `${JSON.stringify(Object.fromEntries(values))}\n`
-    return table(
+    return fixedWidthTable(
       [50, -10],
       values.map(([name, value]) => [name, Math.trunc(value)])
     )

@@ -1,11 +1,11 @@
 import type { ContextStatus, ProcessorJson } from '../../../api/index.js'
 import type { AdminClient } from './admin-client.js'
-import { fittedTable } from './table.js'
+import { autoWidthTable } from './table.js'
 
 type LaggingProcessor = ReturnType<typeof withLag>
 
 /** Adds `lag` to each processor and segment: the number of events after its position, or null if unknown. */
-export async function addProcessorLag(
+export async function withProcessorLag(
   processors: readonly ProcessorJson[],
   client: AdminClient
 ): Promise<LaggingProcessor[]> {
@@ -20,7 +20,7 @@ export async function addProcessorLag(
 }
 
 export function processorTable(processors: readonly LaggingProcessor[]): string {
-  return fittedTable([
+  return autoWidthTable([
     ['Processor', 'Context', 'Application', 'State', 'Segments', 'Lag', 'Warnings'],
     ...processors.map(processor => [
       processor.name,
@@ -35,7 +35,7 @@ export function processorTable(processors: readonly LaggingProcessor[]): string 
 }
 
 export function segmentTable(processors: readonly LaggingProcessor[]): string {
-  return fittedTable([
+  return autoWidthTable([
     ['Processor', 'Context', 'Segment', 'Share', 'Client', 'Position', 'Lag', 'State'],
     ...processors.flatMap(({ name, context, trackers }) =>
       trackers.map(segment => [

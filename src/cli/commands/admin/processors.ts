@@ -2,7 +2,7 @@ import type { ProcessorJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import { addProcessorLag, processorTable, segmentTable } from './processor-list.js'
+import { processorTable, segmentTable, withProcessorLag } from './processor-list.js'
 import { byName } from './table.js'
 
 const LISTS: readonly string[] = ['list', 'segments']
@@ -44,7 +44,7 @@ export const processors: AdminCommand = {
         `no connected client runs a matching processor named ${name}; run "myelin processors" to list them`
       )
     if (isChange) return change(requireSingle(found), args, client)
-    const listed = await addProcessorLag(found, client)
+    const listed = await withProcessorLag(found, client)
     if (client.isJson) return `${JSON.stringify(listed)}\n`
     return action === 'segments' ? segmentTable(listed) : processorTable(listed)
   }

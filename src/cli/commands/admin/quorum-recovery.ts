@@ -4,7 +4,7 @@ import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
 import { promptForName, YES_OPTION } from './confirm-name.js'
 import { queryString } from './members.js'
-import { fittedTable } from './table.js'
+import { autoWidthTable } from './table.js'
 
 /** Timeout for the preview. It is long because the node queries all other nodes. */
 const PREVIEW_MS_MAX = 30_000
@@ -48,7 +48,7 @@ async function* recover(args: ParsedArguments, client: AdminClient): AsyncGenera
 }
 
 function replicaTable(replicas: readonly ReplicaSummary[]): string {
-  return fittedTable([
+  return autoWidthTable([
     ['Context', 'Last token', 'Newest event', 'Undecided entries'],
     ...replicas.map(({ context, lastToken, newestEventMs = Number.NaN, undecidedEntries }) => [
       context,

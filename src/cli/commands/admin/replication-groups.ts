@@ -7,7 +7,7 @@ import {
   describeEventDeletion,
   MEMBER_OPTIONS,
   NODE_OPTION,
-  PRESERVE_OPTION,
+  PRESERVE_STORE_OPTION,
   parseMembers,
   preserveEventStoreQuery,
   queryString,
@@ -56,7 +56,7 @@ export const registerReplicationGroup: AdminCommand = {
 export const deleteReplicationGroup: AdminCommand = {
   name: 'delete-replication-group',
   summary: 'delete a replication group, its contexts and all of their events',
-  options: [GROUP_OPTION, PRESERVE_OPTION, YES_OPTION],
+  options: [GROUP_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
   example: 'delete-replication-group -g sales',
   run: async (args, client) => {
     const name = args.required('replication-group')
@@ -83,7 +83,7 @@ export const addNodeToReplicationGroup: AdminCommand = {
 export const deleteNodeFromReplicationGroup: AdminCommand = {
   name: 'delete-node-from-replication-group',
   summary: 'remove a node from a replication group',
-  options: [GROUP_OPTION, NODE_OPTION, PRESERVE_OPTION],
+  options: [GROUP_OPTION, NODE_OPTION, PRESERVE_STORE_OPTION],
   example: 'delete-node-from-replication-group -g sales -n node-3',
   run: (args, client) =>
     removeMember('/v1/replicationgroups', args.required('replication-group'), args, client)

@@ -1,5 +1,5 @@
 import { LosslessNumber, parse, stringify } from 'lossless-json'
-import { table } from './table.js'
+import { fixedWidthTable } from './table.js'
 
 /** A `row` event from `/v1/search`. Numbers are `LosslessNumber`s. */
 export interface SearchRow {
@@ -61,7 +61,7 @@ export class SearchTable {
     this.#widths = columns.map((_, i) =>
       lines.reduce((width, line) => Math.max(width, line[i]!.length + 1), this.#widths[i] ?? 0)
     )
-    return table(this.#widths.with(-1, 0), lines)
+    return fixedWidthTable(this.#widths.with(-1, 0), lines)
   }
 }
 

@@ -1,7 +1,7 @@
 import type { MembershipJson } from '../../../api/index.js'
 
 /** Formats rows as a table. A positive width left-aligns a column, a negative width right-aligns it, and 0 adds no padding. */
-export function table(widths: readonly number[], rows: readonly (readonly unknown[])[]): string {
+export function fixedWidthTable(widths: readonly number[], rows: readonly (readonly unknown[])[]): string {
   const cell = (value: unknown, width: number) => {
     // Names may contain control characters, which a terminal would interpret.
     const text = String(value).replace(/\p{Cc}/gu, '_')
@@ -15,18 +15,18 @@ export function sortedTable(
   columns: Readonly<Record<string, number>>,
   rows: readonly (readonly unknown[])[]
 ): string {
-  return table(Object.values(columns), [
+  return fixedWidthTable(Object.values(columns), [
     Object.keys(columns),
     ...rows.toSorted(byName(row => String(row[0])))
   ])
 }
 
 /** Like `table`, but sizes each column to fit its cells. */
-export function fittedTable(rows: readonly (readonly unknown[])[]): string {
+export function autoWidthTable(rows: readonly (readonly unknown[])[]): string {
   const widths = rows[0]!.map(
     (_, i) => 1 + rows.reduce((width, row) => Math.max(width, String(row[i]).length), 0)
   )
-  return table(widths, rows).replace(/ +$/gm, '')
+  return fixedWidthTable(widths, rows).replace(/ +$/gm, '')
 }
 
 /** Formats members as `node-1[PRIMARY],node-2[PRIMARY]`, followed by the status of any pending membership change. */

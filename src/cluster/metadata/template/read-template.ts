@@ -6,7 +6,7 @@ import {
   type Grants,
   mergeGrants,
   newToken,
-  Passwords,
+  PasswordHasher,
   toStoredToken
 } from '../../../access/index.js'
 import { isSameHost, parseAddress } from '../../../kernel/index.js'
@@ -126,7 +126,7 @@ async function readAccess(
     const { userName, password, roles } = item.fields('userName', 'password', 'roles')
     const hash =
       readSecret(password) &&
-      (await new Passwords()
+      (await new PasswordHasher()
         .hash(password.text())
         .catch((error: Error) => Promise.reject(password.error(error.message))))
     const user = {

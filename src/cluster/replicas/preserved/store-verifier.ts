@@ -2,7 +2,7 @@ import type { Member } from '../../../consensus/index.js'
 import { BACKUP_CONTEXT_ID, type ContextDefinition, type LastEvent } from '../../../eventstore/index.js'
 import { reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
-import { asSoleMember } from '../../metadata/positions.js'
+import { withSoleMember } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
 import type { UnverifiedStore } from '../../rpc/protocol.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from '../leader-history.js'
@@ -185,7 +185,7 @@ export class PreservedStoreVerifier {
   async #initialiseFrom(directory: string, record: ContextRecord, member: Member): Promise<void> {
     const { preserved } = this.options.eventStore
     const { position } = await preserved.manifest(directory)
-    const { removed: _, ...membership } = asSoleMember(position, member).membership!
+    const { removed: _, ...membership } = withSoleMember(position, member).membership!
     const { index, term, digest = 0 } = position
     await preserved.adopt(directory, record, { index: index || 1, term: term || 1, digest, membership })
   }

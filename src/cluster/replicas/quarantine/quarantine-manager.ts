@@ -8,7 +8,7 @@ import { ServerError } from '../../../wire/index.js'
 import type { ComponentOptions } from '../../metadata/component-options.js'
 import { checkName } from '../../metadata/names.js'
 import type { AttestRequest, AttestResponse, ContextFailure } from '../../rpc/protocol.js'
-import { fullHistoryMembers } from './attester.js'
+import { fullHistoryMembers } from './replica-attester.js'
 
 export interface QuarantineManagerOptions extends ComponentOptions {
   /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */

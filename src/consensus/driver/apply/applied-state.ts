@@ -5,8 +5,8 @@ import { GroupFailedError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { StoredLog } from '../log/stored-log.js'
 import type { CommitGate } from '../members/commit-gate.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { membershipAfter } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
@@ -22,7 +22,7 @@ export interface AppliedStateDeps {
   readonly reads: Pick<ReadBarriers, 'applied'>
   readonly inbox: Pick<Inbox, 'deliver'>
   readonly view: Pick<StoredLog, 'settle'>
-  readonly peers: Pick<Peers, 'storedByActive'>
+  readonly peers: Pick<GroupPeers, 'storedByActive'>
   readonly gate: Pick<CommitGate, 'rule'>
   readonly logger: Logger
   readonly metrics: ConsensusMetrics

@@ -2,12 +2,12 @@ import type { Index } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import { encodeStateDigest } from '../messages/extensions.js'
-import type { Sender } from '../messages/sender.js'
+import type { RaftSender } from '../messages/raft-sender.js'
 
-export interface StateComparisonDeps {
+export interface StateDigestSenderDeps {
   readonly replica: Pick<Replica, 'core' | 'applied' | 'stateDigest' | 'isLeader' | 'wake'>
   readonly machine: Pick<StateMachine, 'stateDigest'>
-  readonly sender: Pick<Sender, 'send'>
+  readonly sender: Pick<RaftSender, 'send'>
 }
 
 /** Interval for resending an unchanged digest, in case a message was lost or a member started later. */
@@ -18,7 +18,7 @@ export class StateDigestSender {
   #sentIndex: Index = 0
   #repeatAtMs = 0
 
-  constructor(private readonly deps: StateComparisonDeps) {}
+  constructor(private readonly deps: StateDigestSenderDeps) {}
 
   /** Sends the digest if this node is the leader and the digest is new or due to be resent. Called once a second. */
   send(nowMs: number): void {

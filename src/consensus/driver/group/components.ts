@@ -13,16 +13,16 @@ import { Appender } from '../log/appender.js'
 import { StoredLog } from '../log/stored-log.js'
 import { CommitGate } from '../members/commit-gate.js'
 import { DiskIdentities } from '../members/disk-identities.js'
+import { GroupPeers } from '../members/group-peers.js'
 import { MembershipChange } from '../members/membership-change.js'
 import { MetadataProposer } from '../members/metadata-proposer.js'
-import { Peers } from '../members/peers.js'
 import { Inbox } from '../messages/inbox.js'
 import { MembershipNotices } from '../messages/notices.js'
-import { Sender } from '../messages/sender.js'
+import { RaftSender } from '../messages/raft-sender.js'
 import { PendingProposals } from '../requests/pending-proposals.js'
 import { Proposer } from '../requests/proposer.js'
 import { ReadBarriers } from '../requests/read-barriers.js'
-import { Reader } from '../requests/reader.js'
+import { ReadCoordinator } from '../requests/read-coordinator.js'
 import { Quiescence } from '../scheduling/quiescence.js'
 import type { SharedResources } from '../shared.js'
 import { SnapshotReceiver } from '../snapshots/snapshot-receiver.js'
@@ -87,7 +87,7 @@ export function createComponents(
   })
 
   // The other members, and message exchange with them.
-  const peers = new Peers({ replica, timing, now, locatedNodes: shared.locatedNodes })
+  const peers = new GroupPeers({ replica, timing, now, locatedNodes: shared.locatedNodes })
   const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
   const disks = new DiskIdentities({ replica, peers, log })
   disks.appended(initialState.confEntries)
@@ -104,7 +104,7 @@ export function createComponents(
     now
   })
   const quiescence = new Quiescence({ replica, peers, liveness: shared.liveness })
-  const sender = new Sender({
+  const sender = new RaftSender({
     replica,
     quiescence,
     machine,
@@ -123,7 +123,7 @@ export function createComponents(
   const pending = new PendingProposals(id, shared.budget)
   const proposer = new Proposer({ replica, pending, peers, gate, writer, batchWaiters, limits, timing })
   const reads = new ReadBarriers(id, limits.readsMax, random)
-  const reader = new Reader({ replica, reads, peers, timing, ticks, now })
+  const reader = new ReadCoordinator({ replica, reads, peers, timing, ticks, now })
 
   // The components that process an entry, created from the last stage to the first.
   const state = new AppliedState({

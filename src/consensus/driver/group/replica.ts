@@ -14,7 +14,7 @@ import type { Fork, GroupPosition, LogHead, Membership } from '../../ports.js'
 import { StateDigest } from '../apply/state-digest.js'
 import { describeFork, GroupFailedError } from '../errors.js'
 import type { EventHub } from '../event-hub.js'
-import type { History } from '../history/history.js'
+import type { LogHistory } from '../history/log-history.js'
 import type { InitialState } from '../lifecycle/initial-state.js'
 import { isSoleVoter, memberById } from '../members/membership.js'
 import type { ConsensusMetrics } from '../metrics.js'
@@ -43,7 +43,7 @@ export class Replica {
   applied: LogHead
   membership: Membership
   readonly stateDigest: StateDigest
-  readonly history: History
+  readonly history: LogHistory
   /** The reason why the group has stopped on this node, if it has. */
   failure: GroupFailedError | undefined
   /** Set if the failure was caused by a fork. */

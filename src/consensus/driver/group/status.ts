@@ -4,8 +4,8 @@ import type { Fork, Membership } from '../../ports.js'
 import type { ForkGuard } from '../history/fork-guard.js'
 import type { StoredLog } from '../log/stored-log.js'
 import type { CommitGate } from '../members/commit-gate.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { ReadBarriers } from '../requests/read-barriers.js'
 import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
@@ -62,7 +62,7 @@ export interface StatusSources {
     'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure' | 'fork' | 'stateDigest'
   >
   readonly forkGuard: Pick<ForkGuard, 'blockedElection'>
-  readonly peers: Pick<Peers, 'leaderNode' | 'isActive' | 'reportOf'>
+  readonly peers: Pick<GroupPeers, 'leaderNode' | 'isActive' | 'reportOf'>
   readonly view: Pick<StoredLog, 'writtenBytes'>
   readonly pending: Pick<PendingProposals, 'count'>
   readonly reads: Pick<ReadBarriers, 'count'>

@@ -2,11 +2,11 @@ import type { RaftCore, SoftState } from '../../core/index.js'
 import type { Appender } from '../log/appender.js'
 import type { CommitNotices } from '../messages/commit-notices.js'
 import type { Inbox } from '../messages/inbox.js'
-import type { Sender } from '../messages/sender.js'
+import type { RaftSender } from '../messages/raft-sender.js'
 import type { Proposer } from '../requests/proposer.js'
-import type { Reader } from '../requests/reader.js'
+import type { ReadCoordinator } from '../requests/read-coordinator.js'
 import type { StepTask } from '../scheduling/group-scheduler.js'
-import type { Ticks, Timing } from '../timing.js'
+import type { TickSettings, Timing } from '../timing.js'
 import type { Replica } from './replica.js'
 
 export interface StepperDeps {
@@ -24,11 +24,11 @@ export interface StepperDeps {
   >
   readonly inbox: Pick<Inbox, 'stepResponses' | 'stepMessages'>
   readonly proposer: Pick<Proposer, 'waiting' | 'offer' | 'awaitNextBatch'>
-  readonly reader: Pick<Reader, 'sendRequest' | 'confirm'>
-  readonly sender: Pick<Sender, 'send'>
+  readonly reader: Pick<ReadCoordinator, 'sendRequest' | 'confirm'>
+  readonly sender: Pick<RaftSender, 'send'>
   readonly appender: Pick<Appender, 'commit' | 'store' | 'applyAfterWrite'>
   readonly timing: Timing
-  readonly ticks: Ticks
+  readonly ticks: TickSettings
   readonly commitNotices: Pick<CommitNotices, 'note'>
   readonly roleChanged: (now: SoftState) => void
 }

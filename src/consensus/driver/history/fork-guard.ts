@@ -2,16 +2,16 @@ import type { Logger } from '../../../kernel/index.js'
 import { type Index, type MemberId, type Message, MessageType, type Term } from '../../core/index.js'
 import type { Fork, GroupPosition, LogHead } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
-import type { Peers } from '../members/peers.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import {
   decodeForkNotice,
   encodeForkNotice,
   followsAcknowledgedEntry,
   readLogDigest,
-  readTermSample
+  readSampledDigest
 } from '../messages/extensions.js'
-import type { Sender } from '../messages/sender.js'
-import { findTerm, nextDigest } from './history.js'
+import type { RaftSender } from '../messages/raft-sender.js'
+import { findTerm, nextDigest } from './log-history.js'
 
 export interface ForkGuardDeps {
   readonly replica: Pick<
@@ -26,8 +26,8 @@ export interface ForkGuardDeps {
     | 'termAt'
     | 'failOnFork'
   >
-  readonly peers: Pick<Peers, 'nodeOf'>
-  readonly sender: Pick<Sender, 'send'>
+  readonly peers: Pick<GroupPeers, 'nodeOf'>
+  readonly sender: Pick<RaftSender, 'send'>
   readonly logger: Logger
 }
 
@@ -175,7 +175,7 @@ export class ForkGuard {
 
   #contradictsSample(vote: Message): boolean {
     const { voteCommit, voteCommitTerm: term } = vote
-    const sample = readTermSample(vote)
+    const sample = readSampledDigest(vote)
     if (sample === undefined) return false
     // If the sender has not committed the sampled entry, this log may legitimately have an entry from another term at that index.
     const isComparable = sample.index <= voteCommit || this.deps.replica.termAt(sample.index) === term

@@ -1,7 +1,7 @@
 import { NONE } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import type { Leadership } from './leadership.js'
 import type { PreferredLeader } from './preferred-leader.js'
 
@@ -12,7 +12,7 @@ const EXCESS_FRACTION = 1 / 4
 
 export interface BalancerGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'failure'>
-  readonly peers: Pick<Peers, 'leaderNode' | 'canTakeOver'>
+  readonly peers: Pick<GroupPeers, 'leaderNode' | 'canTakeOver'>
   readonly preferredLeader: Pick<PreferredLeader, 'isSettled'>
   readonly leadership: Pick<Leadership, 'startTransfer'>
 }

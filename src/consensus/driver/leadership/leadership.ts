@@ -2,8 +2,8 @@ import { type Logger, reasonOf } from '../../../kernel/index.js'
 import { type MemberId, Message, MessageType, NONE } from '../../core/index.js'
 import { MembershipError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
@@ -13,7 +13,10 @@ export interface LeadershipDeps {
     Replica,
     'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore' | 'waitUntil'
   >
-  readonly peers: Pick<Peers, 'nodeOf' | 'leaderNode' | 'notLeader' | 'isActive' | 'canTakeOver' | 'reportOf'>
+  readonly peers: Pick<
+    GroupPeers,
+    'nodeOf' | 'leaderNode' | 'notLeader' | 'isActive' | 'canTakeOver' | 'reportOf'
+  >
   readonly logger: Logger
   readonly metrics: ConsensusMetrics
   readonly limits: Limits

@@ -1,12 +1,12 @@
 import { type Index, type MemberId, NONE } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import type { Timing } from '../timing.js'
 
 export interface PreferredLeaderDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader'>
-  readonly peers: Pick<Peers, 'canTakeOver'>
+  readonly peers: Pick<GroupPeers, 'canTakeOver'>
   readonly timing: Timing
 }
 

@@ -1,7 +1,7 @@
 import {
   type LogStorage,
   REJOIN_ADVICE,
-  REPLACE_ADVICE,
+  REPLACE_NODE_ADVICE,
   StorageCorruptionError
 } from '../../../storage/index.js'
 import {
@@ -12,7 +12,7 @@ import {
   type Index
 } from '../../core/index.js'
 import type { GroupPosition, Membership } from '../../ports.js'
-import { History, nextDigest } from '../history/history.js'
+import { LogHistory, nextDigest } from '../history/log-history.js'
 import { entryMemoryBytes } from '../log/entry-tail.js'
 import type { LogCache } from '../log/log-cache.js'
 import {
@@ -38,7 +38,7 @@ export interface InitialState {
   /** The configuration entries that follow `position` in the log. */
   readonly confEntries: readonly Entry[]
   /** The history of the entire log. */
-  readonly history: History
+  readonly history: LogHistory
 }
 
 export interface InitialStateDeps {
@@ -62,9 +62,9 @@ export async function loadInitialState(
   const { log, node } = deps
   if (position.index === 0 && log.lastIndex(group) === 0) {
     const bootstrapped = newGroup(group, position, deps)
-    return { ...bootstrapped, history: new History(withDigest(bootstrapped.position), recentDigestsMax) }
+    return { ...bootstrapped, history: new LogHistory(withDigest(bootstrapped.position), recentDigestsMax) }
   }
-  const history = new History(withDigest(position), recentDigestsMax)
+  const history = new LogHistory(withDigest(position), recentDigestsMax)
   const scan = await scanLog(group, position.index, history, deps).catch((error: unknown) => {
     deps.cache.release(group)
     throw error
@@ -141,7 +141,7 @@ function checkNothingLost(
   position: GroupPosition,
   { membership, stored, last }: { membership: Membership; stored: HardState; last: Index }
 ): void {
-  const remedy = `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
+  const remedy = `${REJOIN_ADVICE}. ${REPLACE_NODE_ADVICE}`
   if (stored.commit > last) {
     throw new StorageCorruptionError(
       `The log of replication group ${group} ends at index ${last}, before its commit index ${stored.commit}. ${remedy}`
@@ -161,7 +161,7 @@ function checkNothingLost(
 async function scanLog(
   group: number,
   applied: Index,
-  history: History,
+  history: LogHistory,
   deps: InitialStateDeps
 ): Promise<Pick<InitialState, 'confEntries' | 'cachedEntries'>> {
   const { log, limits, cache } = deps

@@ -14,7 +14,7 @@ import {
   Transition
 } from '../../core/index.js'
 import type { GroupPosition, Member } from '../../ports.js'
-import { decodeTable, encodeTable } from '../members/membership.js'
+import { decodeMemberTable, encodeMemberTable } from '../members/membership.js'
 import { type InitialStateDeps, loadInitialState } from './initial-state.js'
 
 /**
@@ -35,7 +35,7 @@ export async function forceSingleMember(
       `The log of replication group ${group} is not on this node, so this node cannot become the group's only member`
     )
   const changes = confEntries.map(({ data }) => decodeConfChange(data))
-  const tables = changes.flatMap(({ context: bytes }) => decodeTable(bytes) ?? [])
+  const tables = changes.flatMap(({ context: bytes }) => decodeMemberTable(bytes) ?? [])
   const { self } = membership
   const known = tables.at(-1)?.members ?? membership.members
   // This member may be missing from the membership, if it inherited its state from an earlier member on the same node.
@@ -73,6 +73,6 @@ function encodeStep(
 ): Buffer {
   const own = members.filter(({ id }) => id === self).map(member => ({ ...member, role: 'PRIMARY' as const }))
   const others = members.map(({ id }) => id).filter(id => id !== self)
-  const context = encodeTable({ members: own, removed: [...new Set([...removed, ...others])] })
+  const context = encodeMemberTable({ members: own, removed: [...new Set([...removed, ...others])] })
   return encodeConfChange({ transition: Transition.auto, changes: [step], context })
 }

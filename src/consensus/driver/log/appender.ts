@@ -7,7 +7,7 @@ import type { DiskIdentities } from '../members/disk-identities.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
-import type { LogWriter, WritingGroup } from './log-writer.js'
+import type { LogWriter, LogWriterClient } from './log-writer.js'
 import type { StoredLog } from './stored-log.js'
 
 export interface AppenderDeps {
@@ -22,7 +22,7 @@ export interface AppenderDeps {
 }
 
 /** Passes one group's entries and hard state to the log writer, and holds back the work that must wait for the write. */
-export class Appender implements WritingGroup {
+export class Appender implements LogWriterClient {
   #hard: HardState
   /** The bootstrap entries, which are stored with the group's first write. */
   #bootstrapEntries: readonly Entry[]

@@ -9,7 +9,7 @@ import type { Entry, HardState, Message } from '../../core/index.js'
 import { entryMemoryBytes } from './entry-tail.js'
 
 /** The writer's view of a group. */
-export interface WritingGroup {
+export interface LogWriterClient {
   readonly id: number
   /** Called once the group's write is durable. Its responses must not be delivered any earlier. */
   stored(responses: readonly Message[], hardState: HardState): void
@@ -19,14 +19,14 @@ export interface WritingGroup {
 }
 
 interface GroupWrite {
-  readonly group: WritingGroup
+  readonly group: LogWriterClient
   entries: Entry[]
   hardState: HardState
   responses: Message[]
 }
 
 class Batch {
-  readonly writes = new Map<WritingGroup, GroupWrite>()
+  readonly writes = new Map<LogWriterClient, GroupWrite>()
   bytes = 0
 }
 
@@ -72,7 +72,7 @@ export class LogWriter {
    * Adds a group's write to the next batch. Every write includes the full hard state, because a restarted node needs the commit index to
    * know which configuration changes are committed. It could otherwise campaign with stale voters and overwrite committed entries.
    */
-  write(group: WritingGroup, hardState: HardState, append: Pick<Message, 'entries' | 'responses'>): void {
+  write(group: LogWriterClient, hardState: HardState, append: Pick<Message, 'entries' | 'responses'>): void {
     const { entries, responses } = append
     const write = this.#filling.writes.get(group)
     if (write === undefined) {
@@ -86,7 +86,7 @@ export class LogWriter {
   }
 
   /** Attaches responses to the group's pending write. Returns false if there is none, in which case they can be delivered immediately. */
-  joinPending(group: WritingGroup, responses: readonly Message[]): boolean {
+  joinPending(group: LogWriterClient, responses: readonly Message[]): boolean {
     const write = this.#filling.writes.get(group) ?? this.#writing?.writes.get(group)
     if (write === undefined) return false
     for (const response of responses) {
@@ -102,11 +102,11 @@ export class LogWriter {
     return this.#written
   }
 
-  hasPending(group: WritingGroup): boolean {
+  hasPending(group: LogWriterClient): boolean {
     return this.#filling.writes.has(group) || this.#writing?.writes.has(group) === true
   }
 
-  forget(group: WritingGroup): void {
+  forget(group: LogWriterClient): void {
     this.#filling.writes.delete(group)
     // An empty batch is never written, so its byte count would otherwise never be reset.
     if (this.#filling.writes.size === 0) this.#filling.bytes = 0

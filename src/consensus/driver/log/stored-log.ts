@@ -7,9 +7,9 @@ import {
   type SnapshotMeta,
   type Term
 } from '../../core/index.js'
-import { EmptySuffix } from './empty-suffix.js'
 import { EntryTail } from './entry-tail.js'
 import type { CachedLog, LoadedChunk, LogCache } from './log-cache.js'
+import { TrailingNoOps } from './trailing-no-ops.js'
 
 export interface StoredLogOptions {
   readonly group: number
@@ -30,7 +30,7 @@ const SLICE_ENTRIES_MAX = 4096
  */
 export class StoredLog implements LogView, CachedLog {
   readonly #tail: EntryTail
-  readonly #emptySuffix = new EmptySuffix()
+  readonly #emptySuffix = new TrailingNoOps()
   readonly #chunks: LoadedChunk[] = []
   readonly #loading = new Set<Index>()
   #last: Index

@@ -2,12 +2,12 @@ import type { Logger } from '../../../kernel/index.js'
 import type { GateRule, MemberId } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { Timing } from '../timing.js'
+import type { GroupPeers } from './group-peers.js'
 import { memberName } from './membership.js'
-import type { Peers } from './peers.js'
 
 export interface CommitGateDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'withCore'>
-  readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
+  readonly peers: Pick<GroupPeers, 'isActive' | 'reportOf'>
   readonly minActiveBackups: number
   readonly logger: Logger
   readonly timing: Timing

@@ -2,12 +2,12 @@ import { type LogStorage, REJOIN_ADVICE } from '../../../storage/index.js'
 import { decodeConfChange, type Entry, type Index, type MemberId } from '../../core/index.js'
 import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
-import { decodeTable, isConfChange, memberById, storesLog } from './membership.js'
-import type { Peers } from './peers.js'
+import type { GroupPeers } from './group-peers.js'
+import { decodeMemberTable, isConfChange, memberById, storesLog } from './membership.js'
 
 export interface DiskIdentitiesDeps {
   readonly replica: Pick<Replica, 'membership' | 'applied' | 'fail'>
-  readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
+  readonly peers: Pick<GroupPeers, 'isActive' | 'reportOf'>
   readonly log: Pick<LogStorage, 'identity'>
 }
 
@@ -54,7 +54,7 @@ export class DiskIdentities {
     while (this.#appended.length > 0 && this.#appended.at(-1)!.index >= first.index) this.#appended.pop()
     for (const entry of entries) {
       if (!isConfChange(entry)) continue
-      const disks = decodeTable(decodeConfChange(entry.data).context)?.disks
+      const disks = decodeMemberTable(decodeConfChange(entry.data).context)?.disks
       if (disks !== undefined) this.#appended.push({ index: entry.index, disks })
     }
   }

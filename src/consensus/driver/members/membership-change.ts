@@ -8,16 +8,16 @@ import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
 import type { Timing } from '../timing.js'
 import type { CommitGate } from './commit-gate.js'
 import type { DiskIdentities } from './disk-identities.js'
+import type { GroupPeers } from './group-peers.js'
 import { isConfChangePending, memberName } from './membership.js'
 import { type ChangePlan, computeConfChange, type MemberChange, planChange } from './membership-plan.js'
-import type { Peers } from './peers.js'
 
 export interface MembershipChangeDeps {
   readonly replica: Pick<
     Replica,
     'group' | 'core' | 'membership' | 'applied' | 'isLeader' | 'withCore' | 'waitUntil'
   >
-  readonly peers: Pick<Peers, 'nodeOf' | 'notLeader'>
+  readonly peers: Pick<GroupPeers, 'nodeOf' | 'notLeader'>
   readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
   readonly gate: Pick<CommitGate, 'relaxForUnresponsive'>
   readonly disks: Pick<DiskIdentities, 'known'>

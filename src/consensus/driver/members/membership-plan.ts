@@ -1,7 +1,7 @@
 import { type ConfChange, ConfChangeType, type MemberId, Transition } from '../../core/index.js'
 import type { GroupRole, Member, Membership } from '../../ports.js'
 import { MembershipError } from '../errors.js'
-import { encodeTable, memberById, storesLog } from './membership.js'
+import { encodeMemberTable, memberById, storesLog } from './membership.js'
 
 export type MemberChange =
   /** Adds a member, whose id must never have been used in this group. */
@@ -93,7 +93,7 @@ export function computeConfChange(before: Membership, { members, removed, disks 
       steps.push({ type: ConfChangeType.removeNode, memberId: id })
   }
   if (steps.length === 0) steps.push({ type: ConfChangeType.update, memberId: before.self })
-  const context = encodeTable({
+  const context = encodeMemberTable({
     members,
     ...(removed === undefined || removed.length === 0 ? {} : { removed }),
     ...(disks === undefined ? {} : { disks })

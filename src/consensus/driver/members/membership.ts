@@ -24,11 +24,11 @@ export interface MembershipTable {
   readonly disks?: Readonly<Record<MemberId, number>>
 }
 
-export function encodeTable(table: MembershipTable): Buffer {
+export function encodeMemberTable(table: MembershipTable): Buffer {
   return Buffer.from(JSON.stringify(table), 'utf8')
 }
 
-export function decodeTable(context: Buffer): MembershipTable | undefined {
+export function decodeMemberTable(context: Buffer): MembershipTable | undefined {
   return context.length === 0 ? undefined : (JSON.parse(context.toString('utf8')) as MembershipTable)
 }
 
@@ -37,7 +37,7 @@ export function createTableUpdate(self: MemberId, table: MembershipTable): ConfC
   return {
     transition: Transition.auto,
     changes: [{ type: ConfChangeType.update, memberId: self }],
-    context: encodeTable(table)
+    context: encodeMemberTable(table)
   }
 }
 
@@ -73,7 +73,7 @@ export function isEmptyConf({ voters, learners }: ConfState): boolean {
  * so it stays in the table until the group leaves that configuration.
  */
 export function membershipAfter(before: Membership, conf: ConfState, change: ConfChange): Membership {
-  const table = decodeTable(change.context)
+  const table = decodeMemberTable(change.context)
   const { self } = before
   const isIn = ({ id }: Member) => isMember(conf, id)
   const stays = (member: Member) => isIn(member) || !storesLog(member)
@@ -130,7 +130,7 @@ export const BOOTSTRAP_TERM = 1
 
 /** Creates the first entries of a group's log. These entries add the initial members, so later members can find them in the log. */
 export function createBootstrapEntries({ conf, members }: Membership): Entry[] {
-  const context = encodeTable({ members })
+  const context = encodeMemberTable({ members })
   const steps = [
     ...conf.voters.map(memberId => ({ type: ConfChangeType.addVoter, memberId })),
     ...conf.learners.map(memberId => ({ type: ConfChangeType.addLearner, memberId }))
@@ -155,7 +155,7 @@ export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
 export function findMemberId(entries: readonly Entry[], node: string): MemberId | undefined {
   let found: MemberId | undefined
   for (const { data } of entries) {
-    const members = decodeTable(decodeConfChange(data).context)?.members ?? []
+    const members = decodeMemberTable(decodeConfChange(data).context)?.members ?? []
     found = members.find(member => member.node === node)?.id ?? found
   }
   return found

@@ -3,13 +3,13 @@ import type { Index } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { DiskIdentities } from './disk-identities.js'
+import type { GroupPeers } from './group-peers.js'
 import { createTableUpdate, isConfChangePending, type MembershipTable, storesLog } from './membership.js'
-import type { Peers } from './peers.js'
 
 export interface MetadataProposerDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'withCore'>
   readonly machine: Pick<StateMachine, 'featureVersionMax'>
-  readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
+  readonly peers: Pick<GroupPeers, 'isActive' | 'reportOf'>
   readonly disks: Pick<DiskIdentities, 'known' | 'shouldPropose'>
   readonly logger: Logger
 }

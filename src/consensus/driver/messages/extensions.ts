@@ -10,8 +10,8 @@ import {
 } from '../../core/index.js'
 import type { LogHead, Member } from '../../ports.js'
 import type { IndexedDigest } from '../apply/state-digest.js'
-import type { History } from '../history/history.js'
-import { createTableUpdate, decodeTable } from '../members/membership.js'
+import type { LogHistory } from '../history/log-history.js'
+import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
 
 /*
  * The driver's extensions to Raft messages. They reuse fields that Raft leaves empty in these message types, and only this file knows the
@@ -79,7 +79,7 @@ export function readDiskIdentity({ vote }: Message): number {
 /** A log whose digests can be attached to outgoing messages. */
 export interface LogWithDigests {
   readonly core: Pick<RaftCore, 'raft'>
-  readonly history: Pick<History, 'digestAt' | 'lastRetainedDigestIndex'>
+  readonly history: Pick<LogHistory, 'digestAt' | 'lastRetainedDigestIndex'>
   termAt(index: Index): Term | undefined
 }
 
@@ -125,7 +125,7 @@ function attachTermSample(vote: Message, log: LogWithDigests): void {
 }
 
 /** Returns the index and digest set by `attachTermSample`. The sampled entry is from `voteCommitTerm`, and may be uncommitted. */
-export function readTermSample({ commit, hint }: Message): { index: Index; digest: number } | undefined {
+export function readSampledDigest({ commit, hint }: Message): { index: Index; digest: number } | undefined {
   return hint === 0 ? undefined : { index: commit, digest: hint }
 }
 
@@ -168,7 +168,7 @@ export function decodeStateDigest({ type, index, hint, context }: Message): Inde
   return type === MessageType.stateDigest ? { index, since: hint, value: context } : undefined
 }
 
-export function attachReport(
+export function attachHeartbeatReport(
   response: Message,
   { applied, featureVersionMax, isDiskStalled }: HeartbeatReport
 ): void {
@@ -177,7 +177,7 @@ export function attachReport(
   response.hint = isDiskStalled ? 1 : 0
 }
 
-export function readReport({ type, index, context, hint }: Message): HeartbeatReport | undefined {
+export function readHeartbeatReport({ type, index, context, hint }: Message): HeartbeatReport | undefined {
   if (type !== MessageType.heartbeatResponse) return undefined
   return { applied: index, featureVersionMax: Math.max(1, context), isDiskStalled: hint !== 0 }
 }
@@ -215,7 +215,7 @@ export function encodeMembersNotice(envelope: Envelope, { epoch, members }: Memb
 
 export function decodeMembersNotice({ type, force, entries: [entry] }: Message): MembersNotice | undefined {
   if (type !== MessageType.append || !force || entry === undefined) return undefined
-  const table = decodeTable(decodeConfChange(entry.data).context)
+  const table = decodeMemberTable(decodeConfChange(entry.data).context)
   return table === undefined ? undefined : { epoch: entry.index, members: table.members }
 }
 

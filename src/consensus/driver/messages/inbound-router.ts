@@ -2,7 +2,7 @@ import type { MemberId } from '../../core/index.js'
 import type { GroupMessage, PeerStream, TransportReceiver } from '../../ports.js'
 import { decodeTransferHeader } from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
-import type { Peers } from '../members/peers.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { NodeLiveness } from '../scheduling/node-liveness.js'
 import type { SnapshotReceiver } from '../snapshots/snapshot-receiver.js'
@@ -11,7 +11,7 @@ import type { ObservedGroups } from './observed-groups.js'
 
 export interface ReceivingGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'failure' | 'withCore'>
-  readonly peers: Pick<Peers, 'learn' | 'idsOn'>
+  readonly peers: Pick<GroupPeers, 'learn' | 'idsOn'>
   readonly inbox: Pick<Inbox, 'receive'>
   readonly stateReceiver: Pick<SnapshotReceiver, 'receive'>
 }

@@ -1,12 +1,12 @@
 import type { Message } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { ForkGuard } from '../history/fork-guard.js'
-import type { Peers } from '../members/peers.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import type { Limits } from '../options.js'
 import type { Quiescence } from '../scheduling/quiescence.js'
-import { decodeStateDigest, hasQuiesceFlag, readReport } from './extensions.js'
+import { decodeStateDigest, hasQuiesceFlag, readHeartbeatReport } from './extensions.js'
 import type { MembershipNotices } from './notices.js'
-import type { Sender } from './sender.js'
+import type { RaftSender } from './raft-sender.js'
 
 export interface InboxDeps {
   readonly replica: Pick<
@@ -15,8 +15,8 @@ export interface InboxDeps {
   >
   readonly notices: Pick<MembershipNotices, 'intercept' | 'handleRemoval'>
   readonly forkGuard: Pick<ForkGuard, 'intercept'>
-  readonly sender: Pick<Sender, 'send'>
-  readonly peers: Pick<Peers, 'noteReport'>
+  readonly sender: Pick<RaftSender, 'send'>
+  readonly peers: Pick<GroupPeers, 'noteReport'>
   readonly quiescence: Pick<Quiescence, 'observe'>
   readonly limits: Limits
   readonly now: () => number
@@ -94,7 +94,7 @@ export class Inbox {
       if (message.from === replica.core.raft.leader) replica.stateDigest.expect(stateDigest)
       return
     }
-    const report = readReport(message)
+    const report = readHeartbeatReport(message)
     if (report !== undefined) peers.noteReport(message.from, report, hasQuiesceFlag(message))
     replica.core.step(message)
     quiescence.observe(message)

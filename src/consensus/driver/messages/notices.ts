@@ -2,8 +2,8 @@ import type { Index, MemberId, Message } from '../../core/index.js'
 import type { Membership } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { DiskIdentities } from '../members/disk-identities.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { memberById, storesLog } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import {
   decodeExclusion,
   type Envelope,
@@ -12,12 +12,12 @@ import {
   encodeMembersNotice,
   readDiskIdentity
 } from './extensions.js'
-import type { Sender } from './sender.js'
+import type { RaftSender } from './raft-sender.js'
 
 export interface NoticesDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'markRemoved' | 'wake'>
-  readonly sender: Pick<Sender, 'send'>
-  readonly peers: Pick<Peers, 'learn'>
+  readonly sender: Pick<RaftSender, 'send'>
+  readonly peers: Pick<GroupPeers, 'learn'>
   readonly disks: Pick<DiskIdentities, 'own' | 'accepts' | 'failOnMismatch'>
 }
 

@@ -4,7 +4,7 @@ import type { Replica } from '../group/replica.js'
 import type { BatchWaiters } from '../log/batch-waiters.js'
 import type { LogWriter } from '../log/log-writer.js'
 import type { CommitGate } from '../members/commit-gate.js'
-import type { Peers } from '../members/peers.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
 import type { PendingProposals } from './pending-proposals.js'
@@ -15,7 +15,7 @@ export interface ProposerDeps {
     PendingProposals,
     'count' | 'waiting' | 'accepted' | 'rejectWaiting' | 'expire' | 'expireWaiting'
   >
-  readonly peers: Pick<Peers, 'notLeader'>
+  readonly peers: Pick<GroupPeers, 'notLeader'>
   readonly gate: Pick<CommitGate, 'commitsLocally' | 'whyNotCommitted'>
   readonly writer: Pick<LogWriter, 'refusal' | 'fillingBytes'>
   readonly batchWaiters: Pick<BatchWaiters, 'wait'>

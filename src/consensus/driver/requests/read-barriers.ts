@@ -1,5 +1,5 @@
 import type { Index, RaftCore, ReadState, Term } from '../../core/index.js'
-import { RetryReadError } from '../errors.js'
+import { RetryableReadError } from '../errors.js'
 
 interface Waiter {
   readonly resolve: () => void
@@ -50,7 +50,7 @@ export class ReadBarriers {
 
   wait(nowMs: number): Promise<void> {
     if (this.count >= this.readsMax) {
-      return Promise.reject(new RetryReadError(this.group, `${this.readsMax} reads are already pending`))
+      return Promise.reject(new RetryableReadError(this.group, `${this.readsMax} reads are already pending`))
     }
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: nowMs }))
   }
@@ -110,7 +110,7 @@ export class ReadBarriers {
     }
     this.expireWaiting(
       beforeMs,
-      () => new RetryReadError(this.group, 'the request could not be sent to a leader in time')
+      () => new RetryableReadError(this.group, 'the request could not be sent to a leader in time')
     )
     this.#confirmed = this.#confirmed
       .map(({ index, waiters }) => ({
@@ -155,6 +155,6 @@ export class ReadBarriers {
   }
 
   #reject(waiters: readonly Waiter[], reason: string): void {
-    for (const { reject } of waiters) reject(new RetryReadError(this.group, reason))
+    for (const { reject } of waiters) reject(new RetryableReadError(this.group, reason))
   }
 }

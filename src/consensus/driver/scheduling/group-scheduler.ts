@@ -1,4 +1,4 @@
-import type { Runtime } from '../options.js'
+import type { TaskDeferrer } from '../options.js'
 
 /** The component of a group that drives its core. */
 export interface StepTask {
@@ -13,7 +13,7 @@ export interface ApplyTask {
 }
 
 export interface GroupSchedulerOptions {
-  readonly runtime: Runtime
+  readonly runtime: TaskDeferrer
   readonly now: () => number
   readonly sliceMs: number
   /** Called between stepping and applying. Sends the queued messages, then starts the next write. */

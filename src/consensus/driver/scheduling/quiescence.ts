@@ -1,12 +1,12 @@
 import { type MemberId, type Message, MessageType, NONE } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
-import type { Peers } from '../members/peers.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { hasQuiesceFlag } from '../messages/extensions.js'
 import type { NodeLiveness } from './node-liveness.js'
 
 export interface QuiescenceDeps {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'failure'>
-  readonly peers: Pick<Peers, 'nodeOf' | 'leaderNode' | 'isActive' | 'reportOf'>
+  readonly peers: Pick<GroupPeers, 'nodeOf' | 'leaderNode' | 'isActive' | 'reportOf'>
   readonly liveness: Pick<NodeLiveness, 'isLive'>
 }
 

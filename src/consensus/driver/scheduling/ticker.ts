@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '../../../kernel/index.js'
 import type { ConsensusMetrics } from '../metrics.js'
-import type { Runtime } from '../options.js'
-import type { Ticks, Timing } from '../timing.js'
+import type { TaskDeferrer } from '../options.js'
+import type { TickSettings, Timing } from '../timing.js'
 
 export interface TickerOptions {
   readonly clock: Pick<Clock, 'monotonicMs' | 'every'>
-  readonly runtime: Runtime
-  readonly ticks: Ticks
+  readonly runtime: TaskDeferrer
+  readonly ticks: TickSettings
   readonly timing: Timing
   readonly metrics: ConsensusMetrics
   readonly tick: (nowMs: number) => void

@@ -1,7 +1,7 @@
 import { ForkedStateError } from '../../../storage/index.js'
 import { isMember, Message, MessageType, Role } from '../../core/index.js'
 import type { GroupPosition, LogHead, PeerStream, StateMachine, StateSink } from '../../ports.js'
-import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
+import type { TransferHeader, TransferManager } from '../../transfer/index.js'
 import type { Applier } from '../apply/applier.js'
 import { MembershipError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
@@ -17,7 +17,7 @@ export interface SnapshotReceiverDeps {
   readonly stepper: Pick<Stepper, 'hold' | 'release'>
   readonly applier: Pick<Applier, 'hold' | 'release'>
   readonly appender: Pick<Appender, 'isWriting'>
-  readonly transfers: Pick<StateTransfers, 'receive'>
+  readonly transfers: Pick<TransferManager, 'receive'>
   readonly metrics: ConsensusMetrics
   /** Called after the state at this position has been installed. */
   readonly installed: (position: GroupPosition) => void

@@ -5,23 +5,23 @@ import type { GroupPosition, Membership, StateMachine, StateSource, Transport } 
 import {
   type FailureStreak,
   isPastFailurePoint,
-  type StateTransfers,
   type TransferHeader,
+  type TransferManager,
   type TransferResult,
   type TransferSlots,
   updateStreak
 } from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
+import type { GroupPeers } from '../members/group-peers.js'
 import { memberById, storesLog } from '../members/membership.js'
-import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
 export interface SnapshotSenderDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore'>
   readonly machine: Pick<StateMachine, 'transfer'>
-  readonly peers: Pick<Peers, 'nodeOf'>
+  readonly peers: Pick<GroupPeers, 'nodeOf'>
   readonly log: Pick<LogStorage, 'term' | 'dropPrefix'>
-  readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'logOfferFailure' | 'slots'>
+  readonly transfers: Pick<TransferManager, 'send' | 'pinnedIndex' | 'logOfferFailure' | 'slots'>
   readonly transport: Pick<Transport, 'openStream'> | undefined
   readonly stateOnJoin: boolean
   readonly clock: Pick<Clock, 'after'>

@@ -37,23 +37,23 @@ export function isAggregateApiEvent(stored: Buffer): boolean {
   return stored[0] === POSITIONED
 }
 
-export function encodeTagged(taggedEvent: Buffer): Buffer {
+export function encodeTaggedEvent(taggedEvent: Buffer): Buffer {
   return withMarker(TAGGED, taggedEvent)
 }
 
 /** Returns the form in which a DCB context stores an `Event` of event.proto. */
-export function encodePositioned(event: Buffer): Buffer {
+export function encodeAggregateApiEvent(event: Buffer): Buffer {
   return withMarker(POSITIONED, event)
 }
 
 /** Returns the protobuf message of a stored event of any form. */
-export function withoutMarker(stored: Buffer): Buffer {
+export function withoutFormatByte(stored: Buffer): Buffer {
   return isClassic(stored) ? stored : stored.subarray(1)
 }
 
 /** Converts an `Event` of dcb.proto to the stored form, with an empty set of tags. */
-export function encodeUntagged(event: Buffer): Buffer {
-  return encodeTagged(wrapMessage(EVENT_FIELD, event))
+export function encodeWithEmptyTags(event: Buffer): Buffer {
+  return encodeTaggedEvent(wrapMessage(EVENT_FIELD, event))
 }
 
 /** Extracts the `Event` of dcb.proto from a tagged event, byte for byte as the client sent it. */
@@ -63,16 +63,16 @@ export function withoutTags(stored: Buffer): Buffer {
 
 /** Returns a copy of a tagged event with the same tags, but a different `Event` of dcb.proto. */
 export function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
-  return encodeTagged(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
+  return encodeTaggedEvent(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
 }
 
 /** Like `scanEvent`, for a stored event of any form. */
 export function scanStoredEvent(stored: Buffer): ScannedEvent {
-  return isClassic(stored) ? scanEvent(stored) : scanMarkedEvent(stored, 0, stored.length)
+  return isClassic(stored) ? scanEvent(stored) : scanDcbStoredEvent(stored, 0, stored.length)
 }
 
 /** Scans a tagged or positioned event. These are not in the aggregate index, so only the timestamp is read. */
-export function scanMarkedEvent(bytes: Buffer, start: number, end: number): ScannedEvent {
+export function scanDcbStoredEvent(bytes: Buffer, start: number, end: number): ScannedEvent {
   const reader = new FieldReader(bytes, start + 1, end)
   let timestampMs = 0
   if (bytes[start] === POSITIONED) timestampMs = scanEvent(bytes.subarray(start + 1, end)).timestampMs
@@ -86,7 +86,8 @@ export function scanMarkedEvent(bytes: Buffer, start: number, end: number): Scan
 /** Returns a copy of a stored event of any form with a new timestamp. Used when a scheduled event is published. */
 export function withPublishTime(stored: Buffer, timestampMs: number): Buffer {
   if (isClassic(stored)) return withTimestamp(stored, timestampMs)
-  if (isAggregateApiEvent(stored)) return encodePositioned(withTimestamp(withoutMarker(stored), timestampMs))
+  if (isAggregateApiEvent(stored))
+    return encodeAggregateApiEvent(withTimestamp(withoutFormatByte(stored), timestampMs))
   return withDcbEvent(stored, withInt64(withoutTags(stored), TIMESTAMP_TAG, timestampMs))
 }
 

@@ -1,6 +1,6 @@
 import { FRAME_HEADER_BYTES } from '../../../storage/index.js'
 import { EventScanner } from '../../../wire/index.js'
-import { isClassic, scanMarkedEvent } from './stored-event.js'
+import { isClassic, scanDcbStoredEvent } from './stored-event.js'
 
 /** A range of sequence numbers, inclusive at both ends. */
 export interface SequenceRange {
@@ -42,7 +42,9 @@ export function scanFrames(frames: Buffer, count: number): TransactionScan {
   for (let i = 0; i < count; i++) {
     const start = offset + FRAME_HEADER_BYTES
     const end = start + frames.readUInt32BE(offset)
-    const head = isClassic(frames, start, end) ? events.read(start, end) : scanMarkedEvent(frames, start, end)
+    const head = isClassic(frames, start, end)
+      ? events.read(start, end)
+      : scanDcbStoredEvent(frames, start, end)
     const { sequenceNumber } = head
     const aggregateId = head.isDomainEvent ? head.aggregateIdentifier : undefined
     aggregateIds.push(aggregateId)

@@ -2,7 +2,7 @@ import type { GroupPosition } from '../../../consensus/index.js'
 import type { SegmentSummary } from '../../../storage/index.js'
 import type { CoreDeps } from '../event-store-options.js'
 import type { PortableCheckpoint } from '../state-schema.js'
-import { encodeItem } from '../transfer/chunks.js'
+import { encodeKeyValue } from '../transfer/chunks.js'
 import { relativeKey } from '../transfer/key-space-scan.js'
 
 /** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
@@ -29,8 +29,8 @@ export interface PinnedSegment {
   readonly verify: () => Promise<'intact' | 'repaired' | 'corrupt'>
 }
 
-/** A batch of one context's keys and values, encoded with `encodeItem`. */
-export interface KeyChunk {
+/** A batch of one context's keys and values, encoded with `encodeKeyValue`. */
+export interface KeyValueChunk {
   readonly group: number
   readonly items: Buffer
 }
@@ -60,7 +60,7 @@ export class PinnedState {
   }
 
   /** Yields the keys of all pinned contexts, and awaits `pause` after every few milliseconds of work. Can be iterated only once. */
-  async *keys(pause: () => Promise<void>): AsyncGenerator<KeyChunk> {
+  async *keys(pause: () => Promise<void>): AsyncGenerator<KeyValueChunk> {
     const groups = new Map(this.contexts.map(({ keySpace, group }) => [keySpace, group]))
     let chunk = { group: 0, items: [] as Buffer[], bytes: 0 }
     let count = 0
@@ -72,7 +72,7 @@ export class PinnedState {
         if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }
         chunk = { group, items: [], bytes: 0 }
       }
-      const item = encodeItem(relativeKey(key), value)
+      const item = encodeKeyValue(relativeKey(key), value)
       chunk.items.push(item)
       chunk.bytes += item.length
     }

@@ -2,7 +2,7 @@ import { CheckpointChain, type KeyValueStore, type SegmentSummary } from '../../
 import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpointer.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { initialKeySpace, KeyKind } from '../state/keys.js'
-import { decodeItems } from '../transfer/chunks.js'
+import { decodeKeyValues } from '../transfer/chunks.js'
 import { absoluteKey } from '../transfer/key-space-scan.js'
 
 /** Populates the empty state store of a stopped node from a backup. */
@@ -20,7 +20,7 @@ export class StateImport {
       )
   }
 
-  /** Durably adds the `items` of a `KeyChunk` to a context. */
+  /** Durably adds the `items` of a `KeyValueChunk` to a context. */
   addKeys(contextId: number, items: Buffer): Promise<void> {
     return importKeys(this.store, contextId, items)
   }
@@ -38,10 +38,10 @@ export class StateImport {
   }
 }
 
-/** Durably adds keys, encoded with `encodeItem`, to the state of a context that has never been opened. */
+/** Durably adds keys, encoded with `encodeKeyValue`, to the state of a context that has never been opened. */
 export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
   const batch = store.batch()
-  for (const [key, value] of decodeItems(items))
+  for (const [key, value] of decodeKeyValues(items))
     batch.put(absoluteKey(key, initialKeySpace(contextId)), value)
   return batch.write({ sync: true })
 }

@@ -1,4 +1,4 @@
-import { decodeOrdered, encodeOrdered } from '../state/keys.js'
+import { decodeSortable, encodeSortable } from '../state/keys.js'
 
 /**
  * The file positions of one aggregate's events within one extent. Sequence numbers have no gaps, so event `firstSequence + i` is at byte
@@ -108,29 +108,29 @@ export function decodeRun(extent: number, value: Buffer): AggregateRun {
 }
 
 /** The time index of a completed extent. Its presence in the state store also shows that the extent's runs have been written. */
-export interface ExtentMarker {
+export interface ExtentTimeIndex {
   readonly extent: number
   readonly timestampMaxMs: number
   readonly timePoints: readonly TimePoint[]
 }
 
-export function encodeMarker(index: ExtentIndex): Buffer {
+export function encodeTimeIndex(index: ExtentIndex): Buffer {
   const numbers = [
     index.timestampMaxMs,
     ...index.timePoints.flatMap(point => [point.token, point.timestampMaxMs])
   ]
-  return Buffer.concat(numbers.map(value => encodeOrdered(toOrdered(value))))
+  return Buffer.concat(numbers.map(value => encodeSortable(toOrdered(value))))
 }
 
-export function decodeMarker(extent: number, value: Buffer): ExtentMarker {
+export function decodeTimeIndex(extent: number, value: Buffer): ExtentTimeIndex {
   const timePoints: TimePoint[] = []
   for (let offset = 8; offset + 16 <= value.length; offset += 16) {
     timePoints.push({
-      token: fromOrdered(decodeOrdered(value, offset)),
-      timestampMaxMs: fromOrdered(decodeOrdered(value, offset + 8))
+      token: fromOrdered(decodeSortable(value, offset)),
+      timestampMaxMs: fromOrdered(decodeSortable(value, offset + 8))
     })
   }
-  return { extent, timestampMaxMs: fromOrdered(decodeOrdered(value)), timePoints }
+  return { extent, timestampMaxMs: fromOrdered(decodeSortable(value)), timePoints }
 }
 
 /** Sentinel for "no timestamp yet". It is very low because clients set the timestamps, which may be negative. */

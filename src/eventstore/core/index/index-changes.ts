@@ -2,12 +2,12 @@ import type { KeyValueStore } from '../../../storage/index.js'
 import {
   aggregateBucket,
   contextBucket,
-  encodeOrdered,
+  encodeSortable,
   type KeyChange,
   KeyKind,
   tokenKey
 } from '../state/keys.js'
-import { type ExtentIndex, encodeMarker, encodeRun } from './extent-index.js'
+import { type ExtentIndex, encodeRun, encodeTimeIndex } from './extent-index.js'
 
 /** Yields the writes that persist a completed extent's index. The marker comes last, since it shows that the index is complete. */
 export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
@@ -36,19 +36,19 @@ export async function writeIndexes(
 }
 
 function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
-  const extent = encodeOrdered(complete.extent)
+  const extent = encodeSortable(complete.extent)
   const highest = contextBucket(KeyKind.highestSequence, keySpace)
   for (const [aggregateId, run] of complete.runs()) {
     yield batch => {
       const bucket = aggregateBucket(KeyKind.aggregateRun, keySpace, aggregateId)
       batch.put(Buffer.concat([bucket, extent]), encodeRun(run))
       const last = run.firstSequence + run.positions.length - 1
-      batch.put(Buffer.concat([highest, Buffer.from(aggregateId, 'utf8')]), encodeOrdered(last))
+      batch.put(Buffer.concat([highest, Buffer.from(aggregateId, 'utf8')]), encodeSortable(last))
     }
   }
 }
 
 function markerChange(keySpace: number, complete: ExtentIndex): KeyChange {
   const key = tokenKey(KeyKind.extentMarker, keySpace, complete.extent)
-  return batch => batch.put(key, encodeMarker(complete))
+  return batch => batch.put(key, encodeTimeIndex(complete))
 }

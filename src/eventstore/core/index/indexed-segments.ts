@@ -12,9 +12,9 @@ import {
   UnreadableSegmentError
 } from '../../../storage/index.js'
 import { scanFrames, type TransactionScan } from '../append/transaction-scan.js'
-import { BUCKET_BYTES, bucketRange, decodeOrdered, KeyKind } from '../state/keys.js'
+import { BUCKET_BYTES, bucketRange, decodeSortable, KeyKind } from '../state/keys.js'
 import { AggregateIndex } from './aggregate-index.js'
-import { decodeMarker, ExtentIndex, type ExtentMarker, NO_TIMESTAMP } from './extent-index.js'
+import { decodeTimeIndex, ExtentIndex, type ExtentTimeIndex, NO_TIMESTAMP } from './extent-index.js'
 import { writeIndexes } from './index-changes.js'
 import type { IndexMemory } from './index-memory.js'
 import { TimeIndex } from './time-index.js'
@@ -37,7 +37,7 @@ interface Options extends EventSegmentsOptions {
 
 interface StoredIndexes {
   readonly keySpace: number
-  readonly markers: readonly ExtentMarker[]
+  readonly markers: readonly ExtentTimeIndex[]
   readonly extents: readonly SegmentExtent[]
 }
 
@@ -97,7 +97,7 @@ async function open(
 /** Throws if the oldest segments are missing. The remaining files are still contiguous, so only the extent markers reveal the loss. */
 async function requireLeadingSegments(
   segments: EventSegments,
-  [first]: readonly ExtentMarker[],
+  [first]: readonly ExtentTimeIndex[],
   deletedBefore = 0
 ): Promise<void> {
   const { firstToken } = segments
@@ -168,10 +168,10 @@ function addEvents(index: AggregateIndex | ExtentIndex, scan: TransactionScan, a
 }
 
 /** Reads the markers of all completed extents, in token order. */
-async function readMarkers(store: KeyValueStore, keySpace: number): Promise<ExtentMarker[]> {
-  const markers: ExtentMarker[] = []
+async function readMarkers(store: KeyValueStore, keySpace: number): Promise<ExtentTimeIndex[]> {
+  const markers: ExtentTimeIndex[] = []
   for await (const [key, value] of store.iterate(bucketRange(KeyKind.extentMarker, keySpace)))
-    markers.push(decodeMarker(decodeOrdered(key, BUCKET_BYTES), value))
+    markers.push(decodeTimeIndex(decodeSortable(key, BUCKET_BYTES), value))
   return markers
 }
 

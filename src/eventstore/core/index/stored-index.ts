@@ -2,8 +2,8 @@ import type { KeyValueStore } from '../../../storage/index.js'
 import {
   aggregateBucket,
   contextBucket,
-  decodeOrdered,
-  encodeOrdered,
+  decodeSortable,
+  encodeSortable,
   KeyKind,
   prefixEnd
 } from '../state/keys.js'
@@ -31,7 +31,7 @@ export class StoredIndex {
     const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
     const keys = aggregateIds.map(id => Buffer.concat([bucket, Buffer.from(id, 'utf8')]))
     const values = await this.options.store.getMany(keys)
-    return values.map(value => (value === undefined ? -1 : decodeOrdered(value)))
+    return values.map(value => (value === undefined ? -1 : decodeSortable(value)))
   }
 
   /**
@@ -67,12 +67,12 @@ export class StoredIndex {
 
   async #readRuns(aggregateId: string, from: number, beforeExtent: number): Promise<CachedRuns> {
     const gte = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
-    const lt = Buffer.concat([gte, encodeOrdered(beforeExtent)])
+    const lt = Buffer.concat([gte, encodeSortable(beforeExtent)])
     // Forward iteration is faster, but a read that starts after an aggregate snapshot needs only the last runs.
     const reverse = from > 0
     const runs: AggregateRun[] = []
     for await (const [key, value] of this.options.store.iterate({ gte, lt, reverse })) {
-      const run = decodeRun(decodeOrdered(key, gte.length), value)
+      const run = decodeRun(decodeSortable(key, gte.length), value)
       runs.push(run)
       if (reverse && run.firstSequence <= from) break
     }

@@ -1,4 +1,4 @@
-import type { ExtentIndex, ExtentMarker } from './extent-index.js'
+import type { ExtentIndex, ExtentTimeIndex } from './extent-index.js'
 
 /**
  * Maps a time to a token. Client timestamps can go backwards, so the index stores their running maximum, which is monotonic and therefore
@@ -6,7 +6,7 @@ import type { ExtentIndex, ExtentMarker } from './extent-index.js'
  */
 export class TimeIndex {
   /** `stored` must be in token order. */
-  constructor(private readonly stored: ExtentMarker[]) {}
+  constructor(private readonly stored: ExtentTimeIndex[]) {}
 
   get timestampMaxMs(): number | undefined {
     return this.stored.at(-1)?.timestampMaxMs
@@ -18,7 +18,7 @@ export class TimeIndex {
   }
 
   /** Adds the marker of a stored extent. Its fields are copied, because the argument may be a whole `ExtentIndex` that must be freed. */
-  addStored({ extent, timestampMaxMs, timePoints }: ExtentMarker): void {
+  addStored({ extent, timestampMaxMs, timePoints }: ExtentTimeIndex): void {
     this.stored.push({ extent, timestampMaxMs, timePoints })
   }
 

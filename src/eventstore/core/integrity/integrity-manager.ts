@@ -17,7 +17,7 @@ import { ClosedReplicaFiles, type ClosedReplicaFilesOptions } from './closed-rep
 import type { OpenReplicaFiles } from './open-replica-files.js'
 import { updateOutdatedStub } from './outdated-stubs.js'
 import { type RecoverableEvents, RepairDirectories, type RepairDirectory } from './repair-directories.js'
-import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
+import { NO_REPAIR_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { Repairer } from './repairer.js'
 import { Scrubber } from './scrubber.js'
 import { formatRanges, mergeRanges, subtractRanges } from './token-ranges.js'
@@ -25,7 +25,7 @@ import {
   acceptSegmentLoss,
   findRecoverableRanges,
   rebuildRetainedEvents,
-  requireRecoverableEventsAvailable
+  requireNoKnownCopies
 } from './unverified-repair.js'
 
 export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
@@ -53,7 +53,7 @@ export class IntegrityManager {
   /** `checks` is the number of files verified on demand by `check`, as opposed to by a scrub. */
   readonly stats = { checks: 0 }
   /** Returns the other members of a context as sources for one repair attempt. The cluster layer sets it. */
-  peers: (context: ContextRef) => RepairSources = () => NO_SOURCES
+  peers: (context: ContextRef) => RepairSources = () => NO_REPAIR_SOURCES
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
   readonly #repairDirectories: RepairDirectories
@@ -262,7 +262,7 @@ export class IntegrityManager {
       if (replica === undefined) return lost
       const directories = await this.#listDirectories(replica, directory)
       try {
-        await requireRecoverableEventsAvailable(replica, this.#withPeers(context, directories))
+        await requireNoKnownCopies(replica, this.#withPeers(context, directories))
         for (const { segment } of replica.corrupt) {
           lost.push(...(await acceptSegmentLoss(replica, segment, this.#withPeers(context, directories))))
           await this.#forgetRepairedRange(replica, segment)

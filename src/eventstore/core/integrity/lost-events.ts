@@ -12,15 +12,15 @@ import {
 import { scanFrames } from '../append/transaction-scan.js'
 import type { CoreDeps } from '../event-store-options.js'
 import { decodeRun } from '../index/extent-index.js'
-import { BUCKET_BYTES, bucketRange, contextBucket, decodeOrdered, KeyKind } from '../state/keys.js'
+import { BUCKET_BYTES, bucketRange, contextBucket, decodeSortable, KeyKind } from '../state/keys.js'
 import { type LostEventIdentity, placeholderFrames } from './placeholders.js'
-import type { LossScope } from './repairable-files.js'
+import type { PlaceholderScope } from './repairable-files.js'
 import { subtractRanges } from './token-ranges.js'
 
-export interface LossOptions extends Pick<CoreDeps, 'fs' | 'store'> {
+export interface PlaceholderOptions extends Pick<CoreDeps, 'fs' | 'store'> {
   readonly keySpace: number
   readonly dcb?: boolean | undefined
-  readonly scope: LossScope
+  readonly scope: PlaceholderScope
 }
 
 /** Bytes to reserve for the last placeholder, not counting its aggregate id. */
@@ -43,7 +43,7 @@ interface Gap extends LostEventIdentity {
  * rebuild. This is expensive: it does a trial rebuild of the segment, and scans the context's whole aggregate index.
  */
 export async function planPlaceholders(
-  options: LossOptions,
+  options: PlaceholderOptions,
   rebuilding: RebuildOptions
 ): Promise<{ readonly lost: TokenRange[]; readonly fill: (lost: LostFrames) => Buffer }> {
   const isDcb = options.dcb === true
@@ -94,9 +94,13 @@ function coversSegment({ count }: LostFrames, { segment, nextToken }: SegmentSum
  * Uses the stored index to fill in the aggregate and sequence number of each lost event. Returns a function that looks up an aggregate's
  * highest indexed sequence number (-1 if it has none).
  */
-async function identifyByIndex({ store, keySpace }: LossOptions, summary: SegmentSummary, losses: Loss[]) {
+async function identifyByIndex(
+  { store, keySpace }: PlaceholderOptions,
+  summary: SegmentSummary,
+  losses: Loss[]
+) {
   for await (const [key, value] of store.iterate(bucketRange(KeyKind.aggregateRun, keySpace))) {
-    const extent = decodeOrdered(key, key.length - 8)
+    const extent = decodeSortable(key, key.length - 8)
     if (extent < summary.segment || extent >= summary.nextToken) continue
     const aggregateId = key.toString('utf8', BUCKET_BYTES + 2, key.length - 8)
     const { firstSequence, positions } = decodeRun(extent, value)
@@ -115,7 +119,7 @@ async function identifyByIndex({ store, keySpace }: LossOptions, summary: Segmen
   const bucket = contextBucket(KeyKind.highestSequence, keySpace)
   return async (aggregateId: string) => {
     const value = await store.get(Buffer.concat([bucket, Buffer.from(aggregateId, 'utf8')]))
-    return value === undefined ? -1 : decodeOrdered(value)
+    return value === undefined ? -1 : decodeSortable(value)
   }
 }
 

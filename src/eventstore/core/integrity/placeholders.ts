@@ -6,7 +6,7 @@ import {
   type TransactionRecord
 } from '../../../storage/index.js'
 import { ServerError, withInt64, wrapMessage } from '../../../wire/index.js'
-import { encodeUntagged } from '../append/stored-event.js'
+import { encodeWithEmptyTags } from '../append/stored-event.js'
 
 /** The aggregate and sequence number of a lost event. */
 export interface LostEventIdentity {
@@ -25,7 +25,7 @@ const EMPTY_NAME = wrapMessage(3, EMPTY)
 const LOST_TYPE = wrapMessage(4, Buffer.from('lost'))
 /** Byte patterns that identify a short placeholder, which has no space for an event identifier. */
 const SHORT_WITH_AGGREGATE = Buffer.concat([LOST_TYPE, EMPTY_PAYLOAD])
-const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, encodeUntagged(EMPTY_NAME)]
+const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, encodeWithEmptyTags(EMPTY_NAME)]
 /** Protobuf tag of the unused field 15. The field's length is encoded in five bytes, so it can pad any gap of six bytes or more. */
 const PADDING_TAG = 0x7a
 const PADDING_BYTES_MIN = 6
@@ -102,7 +102,9 @@ function encodings(
 ) {
   const id = placeholderId(token)
   if (isDcb && identity === undefined)
-    return [withInt64(Buffer.concat([id, EMPTY_NAME]), 2 << 3, storedAtMs), EMPTY_NAME].map(encodeUntagged)
+    return [withInt64(Buffer.concat([id, EMPTY_NAME]), 2 << 3, storedAtMs), EMPTY_NAME].map(
+      encodeWithEmptyTags
+    )
   const aggregate = identity && [
     withInt64(wrapMessage(2, Buffer.from(identity.aggregateId)), 3 << 3, identity.sequenceNumber),
     LOST_TYPE

@@ -28,13 +28,13 @@ export interface RepairableFiles {
 
 export interface PlaceholderRebuildOptions {
   readonly sources: readonly RecordSource[]
-  readonly scope: LossScope
+  readonly scope: PlaceholderScope
   /** The stubs that other members have for any events of the segment being rebuilt. */
   readonly stubs?: readonly SegmentSummary[]
 }
 
 /** Which events may be replaced with placeholders. With `deleted`, the loss of a retained event throws a StorageCorruptionError. */
-export type LossScope = 'deleted' | 'any'
+export type PlaceholderScope = 'deleted' | 'any'
 
 /** The sources, other than the replica itself, that one repair attempt can read records from. */
 export interface RepairSources {
@@ -58,7 +58,7 @@ export interface RepairSources {
 }
 
 /** The repair sources of a replica that has no peers. */
-export const NO_SOURCES: RepairSources = {
+export const NO_REPAIR_SOURCES: RepairSources = {
   records: [],
   unavailable: () => [],
   excludeForked: async () => {},

@@ -9,7 +9,7 @@ import {
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { isPlaceholder } from './placeholders.js'
-import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
+import { NO_REPAIR_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { formatRanges, intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 
 // A segment file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in
@@ -85,7 +85,7 @@ export async function findRecoverableRanges(
   const corrupt = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
   if (corrupt.length === 0) return []
   const { nextToken = corrupt.at(-1)![1] } = replica.expected(segment) ?? {}
-  const chosen = await chooseSources({ replica, segment }, { ...NO_SOURCES, records }).catch(
+  const chosen = await chooseSources({ replica, segment }, { ...NO_REPAIR_SOURCES, records }).catch(
     (error: unknown) => {
       if (error instanceof ServerError) return []
       throw error
@@ -100,10 +100,7 @@ export async function findRecoverableRanges(
 }
 
 /** Throws AXONIQ-7000 if a member once found an intact copy of a corrupt event in a repair directory, and that copy is unavailable now. */
-export async function requireRecoverableEventsAvailable(
-  replica: RepairableFiles,
-  sources: RepairSources
-): Promise<void> {
+export async function requireNoKnownCopies(replica: RepairableFiles, sources: RepairSources): Promise<void> {
   if (replica.corrupt.length === 0) return
   const recoverable = await sources.recoverableEvents()
   requireAllMembers(sources)

@@ -7,11 +7,11 @@ import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { QuarantineOptions } from '../removal/quarantine.js'
 import { bucketRange, initialKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
-import { encodeItem } from '../transfer/chunks.js'
+import { encodeKeyValue } from '../transfer/chunks.js'
 import { relativeKey } from '../transfer/key-space-scan.js'
 import { finishInstall, removeStagingDirectories } from '../transfer/segment-install.js'
 import { PreservedState } from './preserved-state.js'
-import { ReturnedSegments } from './returned-segments.js'
+import { ReusableSegments } from './reusable-segments.js'
 
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
 
@@ -38,7 +38,7 @@ export async function writePreservedStore(
   const { keySpace = initialKeySpace(contextId), installed: _, ...checkpoint } = payload
   await finishInstall(location, payload)
   await removeStagingDirectories(location)
-  await new ReturnedSegments(location).release()
+  await new ReusableSegments(location).release()
   // Retention installs stubs without fsyncing the directory. Fsync it now, so that the manifest matches the files after a power failure.
   if (await location.fs.exists(location.directory)) await location.fs.syncDirectory(location.directory)
   const { entries } = await SegmentManifest.read(location, keySpace, checkpoint.segments.segment)
@@ -63,7 +63,7 @@ async function* readKeys(
 ): AsyncGenerator<Buffer> {
   for (const kind of keyKinds)
     for await (const [key, value] of store.iterate(bucketRange(kind, keySpace)))
-      yield encodeItem(relativeKey(key), value)
+      yield encodeKeyValue(relativeKey(key), value)
 }
 
 /**

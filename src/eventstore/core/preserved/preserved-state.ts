@@ -7,9 +7,9 @@ import {
   StorageCorruptionError,
   writeFileAndSync
 } from '../../../storage/index.js'
-import { decodeOrdered, encodeOrdered } from '../state/keys.js'
+import { decodeSortable, encodeSortable } from '../state/keys.js'
 import type { PortableCheckpoint } from '../state-schema.js'
-import { decodeItems, encodeItem } from '../transfer/chunks.js'
+import { decodeKeyValues, encodeKeyValue } from '../transfer/chunks.js'
 
 /** Name of the subdirectory that holds a context's preserved state. */
 export const PRESERVED_DIRECTORY = 'preserved'
@@ -30,7 +30,7 @@ export interface PreservedManifest {
 }
 
 export interface PreservedContent {
-  /** The keys as of the checkpoint, encoded with `encodeItem`. */
+  /** The keys as of the checkpoint, encoded with `encodeKeyValue`. */
   readonly keys?: AsyncIterable<Buffer>
   /** The log entries after the checkpoint. */
   readonly entries?: AsyncIterable<CommittedEntry>
@@ -128,9 +128,9 @@ export class PreservedState {
 
   async *entries(): AsyncGenerator<CommittedEntry[]> {
     for await (const items of this.read('log'))
-      yield [...decodeItems(items)].map(([at, data]) => ({
-        index: decodeOrdered(at),
-        term: decodeOrdered(at, 8),
+      yield [...decodeKeyValues(items)].map(([at, data]) => ({
+        index: decodeSortable(at),
+        term: decodeSortable(at, 8),
         data
       }))
   }
@@ -178,7 +178,7 @@ export class PreservedState {
 
 async function* encodeEntries(entries: PreservedContent['entries']): AsyncGenerator<Buffer> {
   for await (const { index, term, data } of entries ?? [])
-    yield encodeItem(Buffer.concat([encodeOrdered(index), encodeOrdered(term)]), data)
+    yield encodeKeyValue(Buffer.concat([encodeSortable(index), encodeSortable(term)]), data)
 }
 
 async function* coalesce(chunks: AsyncIterable<Buffer> | readonly Buffer[]): AsyncGenerator<Buffer> {

@@ -11,7 +11,7 @@ import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.j
 import { labelReplica, removeLabel } from '../removal/replica-label.js'
 import { initialKeySpace } from '../state/keys.js'
 import { type PreservedManifest, PreservedState } from './preserved-state.js'
-import { ReturnedSegments } from './returned-segments.js'
+import { ReusableSegments } from './reusable-segments.js'
 
 export interface PreservedStoresOptions extends CoreDeps {
   readonly directories: ContextDirectories
@@ -93,7 +93,7 @@ export class PreservedStores {
   async offerForReuse(directory: string, definition: ContextDefinition): Promise<void> {
     const location = await this.#moveTo(definition, directory)
     await this.options.schema.removeFiles(location)
-    await new ReturnedSegments(location).begin()
+    await new ReusableSegments(location).begin()
   }
 
   /**
@@ -121,7 +121,7 @@ export class PreservedStores {
   async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.recoveredLog?.lastIndex(group)
-    if (isEmpty) await new ReturnedSegments(this.#location(directory)).undo()
+    if (isEmpty) await new ReusableSegments(this.#location(directory)).undo()
   }
 
   async #findFirst(directories: readonly string[]): Promise<string | undefined> {

@@ -5,7 +5,7 @@ import { asClassicEvent } from '../append/event-views.js'
 import type { TailNotifier } from './tail-notifier.js'
 
 /** The transport that an `EventTracker` writes to. */
-export interface TrackerSink {
+export interface EventTrackerSink {
   /** Id of the reading client, shown to operators. */
   readonly clientId?: string | undefined
   /** The event processor and application that are reading, if the client reports them. Shown to operators. */
@@ -18,7 +18,7 @@ export interface TrackerSink {
   end(error?: unknown): void
 }
 
-export interface TrackerOptions {
+export interface EventTrackerOptions {
   /** How long a stream may be out of permits before it is closed (axoniq.axonserver.new-permits-timeout). */
   readonly newPermitsTimeoutMs: number
   /** Number of consecutive blacklisted events after which one is sent anyway (axoniq.axonserver.blacklisted-send-after). */
@@ -26,7 +26,7 @@ export interface TrackerOptions {
 }
 
 /** The context that an `EventTracker` reads from. */
-export interface TrackerSource {
+export interface EventTrackerSource {
   /** Returns the token that the next appended event will get. */
   nextToken(): number
   cursor(fromToken: number): Pick<EventCursor, 'next' | 'close'>
@@ -65,9 +65,9 @@ export class EventTracker {
   readonly #wake = () => this.#schedule()
 
   constructor(
-    private readonly source: TrackerSource,
-    private readonly sink: TrackerSink,
-    private readonly options: TrackerOptions,
+    private readonly source: EventTrackerSource,
+    private readonly sink: EventTrackerSink,
+    private readonly options: EventTrackerOptions,
     fromToken: number,
     private readonly onClosed: () => void
   ) {

@@ -8,7 +8,7 @@ const BYTES_PER_STEP = 1024 * 1024
  * Implements `StateServices.tokenAt`. The index holds only the original timestamps of the events. The scan therefore starts no later than
  * `firstPostdated`, the first token whose timestamp may have been moved forward by a transformation.
  */
-export async function searchToken(
+export async function findTokenAtTime(
   { segments, index, times }: IndexedSegments,
   instantMs: number,
   firstPostdated: number

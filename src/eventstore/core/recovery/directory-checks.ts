@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { REPLACE_ADVICE, StorageCorruptionError } from '../../../storage/index.js'
+import { REPLACE_NODE_ADVICE, StorageCorruptionError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { LOG_START } from '../checkpoint/checkpointer.js'
 import { type ContextDirectories, directoryGeneration } from '../context-directories.js'
@@ -53,7 +53,7 @@ export function requireEmptyCheckpoint(
 ): void {
   if (nextToken <= firstToken) return
   throw new StorageCorruptionError(
-    `${directory} is missing or empty, but context ${context} should have ${nextToken - firstToken} events there. Nothing was changed. If its volume is not mounted, mount it and restart this node. If the files are lost, restore this node from a backup. ${REPLACE_ADVICE}`
+    `${directory} is missing or empty, but context ${context} should have ${nextToken - firstToken} events there. Nothing was changed. If its volume is not mounted, mount it and restart this node. If the files are lost, restore this node from a backup. ${REPLACE_NODE_ADVICE}`
   )
 }
 

@@ -5,7 +5,7 @@ import {
   type KeyValueStore,
   parseSegmentFileName,
   REJOIN_ADVICE,
-  REPLACE_ADVICE,
+  REPLACE_NODE_ADVICE,
   type SegmentCheckpoint,
   StorageCorruptionError,
   segmentFileName,
@@ -173,7 +173,7 @@ class EventRecovery {
   get #journalRemedy(): string {
     return this.recoveredLog.isSingleMember(this.#position)
       ? `Restore the journal that belongs to these events from a backup. Alternatively, stop this node, move ${this.#journal} elsewhere, and restart the node. It then continues with the events in its files, but loses any snapshots and scheduled events that were only in the journal`
-      : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
+      : `${REJOIN_ADVICE}. ${REPLACE_NODE_ADVICE}`
   }
 
   #refusal(what: string, remedy = this.#journalRemedy): StorageCorruptionError {

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { TransactionRecord } from '../../../storage/index.js'
-import type { Feature, FeatureRecovery, LostEntries, RestoredEntry } from '../feature.js'
+import type { Feature, FeatureRecovery, RecoveryInput, RestoredEntry } from '../feature.js'
 import type { FeatureSet } from '../feature-set.js'
 import type { KeyChange } from '../state/keys.js'
 import type { SavedFeatures } from '../state-schema.js'
@@ -11,13 +11,13 @@ export class FeatureRecoveryCoordinator {
 
   private constructor(
     private readonly features: readonly Feature[],
-    private readonly lost: LostEntries,
+    private readonly lost: RecoveryInput,
     private readonly saved: SavedFeatures
   ) {}
 
   static async begin(
     features: FeatureSet,
-    lost: LostEntries,
+    lost: RecoveryInput,
     checkpoint: SavedFeatures | undefined
   ): Promise<FeatureRecoveryCoordinator> {
     const recovering = new FeatureRecoveryCoordinator(features.all, lost, features.savedFeatures(checkpoint))

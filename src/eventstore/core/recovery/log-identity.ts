@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import type { CoreDeps, SharedDirectories } from '../event-store-options.js'
+import type { CoreDeps, StorageDirectories } from '../event-store-options.js'
 import type { RecoveredLog } from '../ports.js'
 import { KeyKind, writeKey } from '../state/keys.js'
 
@@ -13,7 +13,7 @@ const NUMBER_BYTES = 4
 export async function checkLogIdentity(
   recoveredLog: RecoveredLog,
   { store, log }: CoreDeps,
-  otherDirectories: SharedDirectories
+  otherDirectories: StorageDirectories
 ): Promise<void> {
   const { identity } = recoveredLog
   const known = (await store.get(KEY))?.readUInt32BE(0)

@@ -6,15 +6,15 @@ import { replayOnlySequencer } from '../recovery/replay-only.js'
 import type { RunningContext } from '../running-context.js'
 import type { KeySpacePurger } from '../state/purge.js'
 import type { UnavailableContexts } from '../unavailable-contexts.js'
+import type { ReplicaEraser } from './replica-eraser.js'
 import type { RemovalDetails, ReplicaFiles } from './replica-files.js'
 import { readLabel } from './replica-label.js'
-import type { ResidueEraser } from './residue-eraser.js'
 
 export interface ContextRemovalDeps {
   readonly core: CoreDeps
   readonly checkpointer: Checkpointer
   readonly files: ReplicaFiles
-  readonly erasure: ResidueEraser
+  readonly erasure: ReplicaEraser
   readonly unavailable: UnavailableContexts
   readonly purger: KeySpacePurger
   running(definition: ContextDefinition): RunningContext | undefined

@@ -12,7 +12,7 @@ import type { ContextDefinition } from '../event-store-options.js'
 import { writePreservedStore } from '../preserved/preserve.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import type { PreservedStores, PreservedStoresOptions } from '../preserved/preserved-stores.js'
-import { ReturnedSegments } from '../preserved/returned-segments.js'
+import { ReusableSegments } from '../preserved/reusable-segments.js'
 import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
@@ -109,7 +109,7 @@ export class ReplicaFiles {
         await quarantine.purge(entry, { kind: 'ordered' })
     if (await new PreservedState(replica).isComplete()) return
     if (isCertain) {
-      await new ReturnedSegments(replica).erase()
+      await new ReusableSegments(replica).erase()
       for (const path of [join(directory, RESTORED_DIRECTORY), directory])
         await removeSegments({ ...replica, directory: path }, { kind: 'ordered' })
       await this.#clear(replica)
@@ -168,7 +168,7 @@ export class ReplicaFiles {
       }
     }
     return async () => {
-      await new ReturnedSegments(replica).release()
+      await new ReusableSegments(replica).release()
       await this.#removeDerived(replica)
       await quarantine
         .admit(stem, note, await quarantine.eventFiles(replica.directory))

@@ -7,7 +7,7 @@ import {
 } from '../../../storage/index.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
 import type { CoreDeps } from '../event-store-options.js'
-import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
+import { REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
 import type { QuarantineReaderOptions } from './quarantined-events.js'
 
 /** Subdirectory of a context's directory. To replace lost offloaded segments, operators copy event files from a backup into it. */
@@ -119,7 +119,7 @@ export class SpareSegments {
       ...entries.sort((a, b) => b.atMs - a.atMs).map(({ directory }) => directory),
       ...stores.flatMap(directory => [
         directory,
-        join(directory, RETURNED_DIRECTORY),
+        join(directory, REUSABLE_DIRECTORY),
         join(directory, RESTORED_DIRECTORY)
       ])
     ].filter(directory => directory !== inUse(context))

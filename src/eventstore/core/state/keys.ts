@@ -70,20 +70,20 @@ export function aggregateBucket(kind: number, keySpace: number, aggregateId: str
 }
 
 /** Encodes a non-negative integer as eight big-endian bytes, which sort in numeric order. */
-export function encodeOrdered(value: number): Buffer {
+export function encodeSortable(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(8)
   bytes.writeUInt32BE(Math.floor(value / 0x1_0000_0000), 0)
   bytes.writeUInt32BE(value % 0x1_0000_0000, 4)
   return bytes
 }
 
-export function decodeOrdered(bytes: Buffer, offset = 0): number {
+export function decodeSortable(bytes: Buffer, offset = 0): number {
   return bytes.readUInt32BE(offset) * 0x1_0000_0000 + bytes.readUInt32BE(offset + 4)
 }
 
 /** Returns the key for a token, for the key kinds that use a token as their suffix. */
 export function tokenKey(kind: number, keySpace: number, token: number): Buffer {
-  return Buffer.concat([contextBucket(kind, keySpace), encodeOrdered(token)])
+  return Buffer.concat([contextBucket(kind, keySpace), encodeSortable(token)])
 }
 
 /** Returns the range of all keys of one kind in a key space, or only of those whose suffix is `fromToken` or later. */

@@ -1,4 +1,10 @@
-import { encodeInt64Fields, encodePair, FieldReader, ServerError, wrapMessage } from '../../../wire/index.js'
+import {
+  encodeInt64Fields,
+  encodeKeyValuePair,
+  FieldReader,
+  ServerError,
+  wrapMessage
+} from '../../../wire/index.js'
 import type { TimeSlicer } from '../read/time-slicer.js'
 import { nameTerm, type Term, tagTerm } from './terms.js'
 
@@ -12,13 +18,13 @@ export interface Criterion {
 export type Criteria = readonly Criterion[]
 
 /** Selects the events at or after token `from` that match the criteria. */
-export interface Selection {
+export interface EventQuery {
   readonly from: number
   readonly criteria: Criteria
 }
 
 /** An append condition, which holds if no event matches the selection. */
-export interface Condition extends Selection {
+export interface AppendCondition extends EventQuery {
   /** The encoded `ConsistencyCondition`, as the client sent it. */
   readonly bytes: Buffer
 }
@@ -37,7 +43,7 @@ export interface MatchedEvent {
 }
 
 /** Evaluates criteria against events that retention has deleted. */
-export interface DeletedEvents {
+export interface DeletedEventMatcher {
   /** Whether deleted events must be taken into account. False if there are none, or if the context is configured to ignore them. */
   readonly areRelevant: boolean
   /** Returns an upper bound for the token of the last deleted event that matches. Returns undefined if none matches at or after `from`. */
@@ -58,7 +64,7 @@ const OBJECT_BYTES_MAX = 4 * 1024 * 1024
  * Parses a `ConsistencyCondition`, `SourceEventsRequest`, `StreamEventsRequest` or `SnapshottedSourceRequest`. A negative position is
  * treated as 0. Throws AXONIQ-2001 if there are more than `termsMax` tags and names.
  */
-export function readSelection(message: Buffer, termsMax = Number.POSITIVE_INFINITY): Selection {
+export function readEventQuery(message: Buffer, termsMax = Number.POSITIVE_INFINITY): EventQuery {
   const reader = new FieldReader(message)
   const criteria: Criterion[] = []
   let from = 0
@@ -81,19 +87,19 @@ export function readSelection(message: Buffer, termsMax = Number.POSITIVE_INFINI
 /** Encodes a `ConsistencyCondition` that fails if any event at or after `from` has one of `tags`, which must not be empty. */
 export function encodeAnyTagCondition(from: number, tags: readonly { key: Buffer; value: Buffer }[]): Buffer {
   const criteria = tags.map(({ key, value }) => {
-    const tag = wrapMessage(CriterionField.tag >>> 3, encodePair(key, value))
+    const tag = wrapMessage(CriterionField.tag >>> 3, encodeKeyValuePair(key, value))
     return wrapMessage(SelectionField.criterion >>> 3, wrapMessage(TAGS_AND_NAMES >>> 3, tag))
   })
   return Buffer.concat([encodeInt64Fields([from], SelectionField.from >>> 3), ...criteria])
 }
 
 /** Estimates, without parsing a message, the maximum number of bytes that the message and its parsed criteria will occupy in memory. */
-export function estimateSelectionMemoryBytes({ length }: Buffer): number {
+export function estimateQueryMemoryBytes({ length }: Buffer): number {
   return 2 * length + Math.min(length * OBJECT_BYTES_PER_BYTE, OBJECT_BYTES_MAX)
 }
 
 /** Returns whether an event matches the criteria. `has` reports whether the event has a given name or tag. */
-export function matches(criteria: Criteria, has: (term: Term) => boolean): boolean {
+export function matchesCriteria(criteria: Criteria, has: (term: Term) => boolean): boolean {
   if (criteria.length === 0) return true
   return criteria.some(({ tags, names }) => tags.every(has) && (names.length === 0 || names.some(has)))
 }
@@ -101,7 +107,7 @@ export function matches(criteria: Criteria, has: (term: Term) => boolean): boole
 /** Returns whether an event with these terms matches the criteria. */
 export function matchesTerms(criteria: Criteria, terms: readonly Term[]): boolean {
   const own = new Set(terms)
-  return matches(criteria, term => own.has(term))
+  return matchesCriteria(criteria, term => own.has(term))
 }
 
 /** Returns the total number of tags and names in the criteria. */

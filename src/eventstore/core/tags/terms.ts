@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { FieldReader, readAggregateKey, readPayloadType } from '../../../wire/index.js'
-import { isTagged, withoutMarker } from '../append/stored-event.js'
+import { isTagged, withoutFormatByte } from '../append/stored-event.js'
 
 /**
  * An index term: an event's name, or one of its tags, as a latin1 string with one byte per character. A name term has one field. A tag term
@@ -18,7 +18,7 @@ const TagField = { key: 10, value: 18 } as const
  * The key of a hidden tag whose value is the aggregate id. Aggregate reads need this tag because they do not specify an aggregate type. The
  * key is not valid UTF-8, so it cannot collide with an aggregate type.
  */
-export const AGGREGATE_KEY = Buffer.of(0xff, 0xfe, 0x41)
+export const AGGREGATE_TAG_KEY = Buffer.of(0xff, 0xfe, 0x41)
 
 const FIELD_BYTES_MAX = 200
 const HASHED = 0xff
@@ -28,7 +28,7 @@ const SCRATCH = Buffer.allocUnsafeSlow(2 * (1 + FIELD_BYTES_MAX))
 
 /** Returns the terms of a stored event: its name, followed by the tags that it was stored with. Tags may be repeated. */
 export function eventTerms(stored: Buffer): Term[] {
-  if (!isTagged(stored)) return aggregateTerms(withoutMarker(stored))
+  if (!isTagged(stored)) return aggregateTerms(withoutFormatByte(stored))
   const terms = [NO_NAME]
   const reader = new FieldReader(stored, 1)
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -86,7 +86,7 @@ function aggregateTerms(event: Buffer): Term[] {
   const name = encodeTerm(readPayloadType(event))
   const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return [name]
-  return [name, encodeTerm(aggregate.id, aggregate.type), encodeTerm(aggregate.id, AGGREGATE_KEY)]
+  return [name, encodeTerm(aggregate.id, aggregate.type), encodeTerm(aggregate.id, AGGREGATE_TAG_KEY)]
 }
 
 type Span = readonly [start: number, end: number]

@@ -75,7 +75,7 @@ export function decodeChunk(bytes: Buffer): TransferChunk {
 }
 
 /** Encodes one key-value pair as `u32 key length, u32 value length, key, value`. */
-export function encodeItem(key: Buffer, value: Buffer): Buffer {
+export function encodeKeyValue(key: Buffer, value: Buffer): Buffer {
   const item = Buffer.allocUnsafe(ITEM_HEADER_BYTES + key.length + value.length)
   item.writeUInt32BE(key.length, 0)
   item.writeUInt32BE(value.length, 4)
@@ -84,8 +84,8 @@ export function encodeItem(key: Buffer, value: Buffer): Buffer {
   return item
 }
 
-/** Decodes a concatenation of `encodeItem` results. The yielded buffers are views into `items`. */
-export function* decodeItems(items: Buffer): Iterable<readonly [key: Buffer, value: Buffer]> {
+/** Decodes a concatenation of `encodeKeyValue` results. The yielded buffers are views into `items`. */
+export function* decodeKeyValues(items: Buffer): Iterable<readonly [key: Buffer, value: Buffer]> {
   for (let offset = 0; offset < items.length; ) {
     const keyEnd = offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset)
     const end = keyEnd + items.readUInt32BE(offset + 4)

@@ -6,11 +6,11 @@ import { ServerError } from '../../../wire/index.js'
 import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextState } from '../context-state.js'
-import { ReturnedSegments } from '../preserved/returned-segments.js'
+import { ReusableSegments } from '../preserved/reusable-segments.js'
 import { alternateKeySpace, initialKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
-import { ContextSink, type StagedTransfer } from './context-sink.js'
-import { ContextSource } from './context-source.js'
+import { ContextStateSink, type StagedTransfer } from './context-state-sink.js'
+import { ContextStateSource } from './context-state-source.js'
 import { decodeManifest } from './manifest.js'
 import { nextStagingNumber, removeStagingDirectories, stagingDirectoryName } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
@@ -42,7 +42,7 @@ const STAGING_RETENTION_MS = 10 * 60_000
 export class ContextTransfer implements StateTransfer {
   #openSources = 0
   #staging: StagedTransfer | undefined
-  #sink: ContextSink | undefined
+  #sink: ContextStateSink | undefined
   /** Resumes retention. An incoming transfer pauses retention, because it may reuse local files that would otherwise be removed. */
   #releaseOwn = () => {}
   readonly #discards = new Mutex()
@@ -85,7 +85,7 @@ export class ContextTransfer implements StateTransfer {
     try {
       await checkpointer.advanceTo(this.context.group, atLeast)
       return await checkpointer.runExclusive(
-        () => new ContextSource(this.context.state.options, this.pin(atLeast), () => this.#openSources--)
+        () => new ContextStateSource(this.context.state.options, this.pin(atLeast), () => this.#openSources--)
       )
     } catch (error) {
       this.#openSources--
@@ -140,9 +140,9 @@ export class ContextTransfer implements StateTransfer {
   async openSink(): Promise<StateSink> {
     this.#assertReady()
     this.#assertNoSink()
-    const returned = await new ReturnedSegments(this.context.state.options).find()
+    const returned = await new ReusableSegments(this.context.state.options).find()
     const staging = await this.#openStaging(returned?.directory)
-    const sink = new ContextSink({
+    const sink = new ContextStateSink({
       current: this.context.state,
       returned,
       staging,

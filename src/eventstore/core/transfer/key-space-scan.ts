@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { BUCKET_BYTES, bucketRange, contextBucket } from '../state/keys.js'
-import { CHUNK_BYTES_MAX, encodeItem, type RangeChunk } from './chunks.js'
+import { CHUNK_BYTES_MAX, encodeKeyValue, type RangeChunk } from './chunks.js'
 import type { KeyRangeDigest } from './manifest.js'
 
 type Item = readonly [key: Buffer, value: Buffer]
@@ -102,7 +102,7 @@ export class KeySpaceScan {
       const [key, value] = this.#peeked!
       this.#peeked = undefined
       last = key
-      const item = encodeItem(key, value)
+      const item = encodeKeyValue(key, value)
       items.push(item)
       bytes += item.length
     }

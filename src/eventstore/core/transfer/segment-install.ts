@@ -15,7 +15,7 @@ import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.j
 import type { InstalledSegments } from '../state-schema.js'
 
 /** Subdirectory of a context's directory. When a node rejoins the context, the files of its preserved store are kept here for reuse. */
-export const RETURNED_DIRECTORY = 'returned'
+export const REUSABLE_DIRECTORY = 'returned'
 
 const INCOMING = 'incoming-'
 
@@ -46,8 +46,8 @@ export async function finishInstall(
   const arriving = new Map<number, string>()
   for (const segment of await tokensIn(installed.directory))
     arriving.set(segment, pathOf(segment, installed.directory))
-  for (const segment of installed.returned === undefined ? [] : await tokensIn(RETURNED_DIRECTORY))
-    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, RETURNED_DIRECTORY))
+  for (const segment of installed.returned === undefined ? [] : await tokensIn(REUSABLE_DIRECTORY))
+    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, REUSABLE_DIRECTORY))
 
   const own = await tokensIn('')
   const retained = new Set(installed.segments.filter(segment => !arriving.has(segment)))

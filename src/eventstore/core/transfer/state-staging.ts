@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { contextBucket, prefixEnd } from '../state/keys.js'
 import { purgeRange } from '../state/purge.js'
-import { decodeItems, type RangeChunk } from './chunks.js'
+import { decodeKeyValues, type RangeChunk } from './chunks.js'
 import { absoluteKey, isLastRange, rangeDigest } from './key-space-scan.js'
 import type { KeyRangeDigest } from './manifest.js'
 
@@ -69,7 +69,7 @@ export class StateStaging {
     const start = this.#at
     if (this.#earlier.length > 0) await this.#removeEarlier(start, end)
     const batch = this.store.batch()
-    for (const [key, value] of decodeItems(items)) batch.put(absoluteKey(key, this.keySpace), value)
+    for (const [key, value] of decodeKeyValues(items)) batch.put(absoluteKey(key, this.keySpace), value)
     if (batch.length === 0) batch.discard()
     else await batch.write({ sync: false })
     this.#done.push({ start, end, digest: rangeDigest(items) })

@@ -1,4 +1,4 @@
-import { checkEvents, markSnapshot } from '../../../wire/index.js'
+import { checkEvents, withSnapshotFlag } from '../../../wire/index.js'
 import { checkAggregates, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
@@ -80,7 +80,7 @@ export class AggregateApi {
     if (request.allowSnapshots && from === 0) {
       const snapshot = await this.deps.snapshots.newest(aggregateId, to)
       if (snapshot !== undefined) {
-        yield [markSnapshot(snapshot.event)]
+        yield [withSnapshotFlag(snapshot.event)]
         from = snapshot.sequenceNumber + 1
       }
     }

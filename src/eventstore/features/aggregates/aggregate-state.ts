@@ -8,7 +8,7 @@ import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type {
   ConditionCheckProgress,
   Criteria,
-  DeletedEvents,
+  DeletedEventMatcher,
   MatchedEvent
 } from '../../core/tags/criteria.js'
 import { readEventCount, readEventFrames } from './append-entry.js'
@@ -33,7 +33,7 @@ export interface EventSearch {
 }
 
 /** Looks up deleted aggregate events in the tombstones that retention has left. */
-export interface AggregateTombstones extends DeletedEvents {
+export interface AggregateTombstones extends DeletedEventMatcher {
   aggregateType(id: Buffer): Promise<Buffer | undefined>
   keysWithValue(value: Buffer, from: number): Promise<Buffer[]>
 }

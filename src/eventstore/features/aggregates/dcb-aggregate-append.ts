@@ -1,18 +1,18 @@
 import { readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
-import { encodePositioned } from '../../core/append/stored-event.js'
+import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import {
-  type Condition,
+  type AppendCondition,
   type ConditionCheckProgress,
   encodeAnyTagCondition,
-  readSelection
+  readEventQuery
 } from '../../core/tags/criteria.js'
-import { AGGREGATE_KEY } from '../../core/tags/terms.js'
+import { AGGREGATE_TAG_KEY } from '../../core/tags/terms.js'
 import type { AggregateState } from './aggregate-state.js'
 import { invalidSequenceError } from './sequence-reserver.js'
 import { distinctTypes, TaggedAggregate } from './tagged-aggregate.js'
@@ -21,7 +21,7 @@ import { distinctTypes, TaggedAggregate } from './tagged-aggregate.js'
 export interface ConditionalAppender {
   /** Stores the events, or returns the token of a conflicting event. The caller has already checked the condition up to `since`. */
   append(
-    request: { condition: Condition | undefined; events: Buffer[] },
+    request: { condition: AppendCondition | undefined; events: Buffer[] },
     slicer: TimeSlicer,
     since: ConditionCheckProgress
   ): Promise<AppendResult | { readonly conflict: number }>
@@ -36,7 +36,7 @@ interface DcbAggregateAppendDeps {
 
 interface CheckPassed {
   readonly checked: ConditionCheckProgress
-  readonly condition: Condition | undefined
+  readonly condition: AppendCondition | undefined
 }
 
 interface CheckFailed {
@@ -72,7 +72,7 @@ export class DcbAggregateAppend {
     const { checked, condition } = await this.#check()
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
     throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
-    const request = { condition, events: events.map(encodePositioned) }
+    const request = { condition, events: events.map(encodeAggregateApiEvent) }
     const outcome = await appends.append(request, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
@@ -108,12 +108,12 @@ export class DcbAggregateAppend {
         (await checkSequence(aggregate, types, first)) ??
         (first > 0 && declared.length === 0 ? await checkType(aggregate, types, first) : undefined)
       if (failure !== undefined) return failure
-      for (const key of [AGGREGATE_KEY, ...types]) tags.push({ key, value: aggregate.id })
+      for (const key of [AGGREGATE_TAG_KEY, ...types]) tags.push({ key, value: aggregate.id })
       from = Math.min(from, Math.max(first, aggregate.start))
     }
     if (tags.length === 0) return { checked, condition: undefined }
     const bytes = encodeAnyTagCondition(from, tags)
-    return { checked, condition: { ...readSelection(bytes), bytes } }
+    return { checked, condition: { ...readEventQuery(bytes), bytes } }
   }
 }
 

@@ -1,9 +1,9 @@
-import { isAggregateType, readAggregateKey } from '../../../wire/index.js'
+import { isValidAggregateType, readAggregateKey } from '../../../wire/index.js'
 import { asAggregateEvent } from '../../core/append/event-views.js'
-import { withoutMarker } from '../../core/append/stored-event.js'
+import { withoutFormatByte } from '../../core/append/stored-event.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { Criteria } from '../../core/tags/criteria.js'
-import { AGGREGATE_KEY, encodeTerm } from '../../core/tags/terms.js'
+import { AGGREGATE_TAG_KEY, encodeTerm } from '../../core/tags/terms.js'
 import { firstRemainingSequence, readAggregateEvents } from './aggregate-reader.js'
 import type { AggregateState, AggregateTombstones, EventSearch } from './aggregate-state.js'
 
@@ -108,7 +108,7 @@ export class TaggedAggregate {
     const remaining = await this.state.deps.dcb.keysWithValue(this.id, range)
     const deleted = await this.#tombstones.keysWithValue(this.id, this.start)
     return distinctTypes([...remaining, ...deleted])
-      .filter(isAggregateType)
+      .filter(isValidAggregateType)
       .sort(Buffer.compare)
   }
 
@@ -118,7 +118,7 @@ export class TaggedAggregate {
    */
   async declaredTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
-    const types = events.map(event => event && readAggregateKey(withoutMarker(event))?.type)
+    const types = events.map(event => event && readAggregateKey(withoutFormatByte(event))?.type)
     if (this.#tombstones.areRelevant) types.push(await this.#tombstones.aggregateType(this.id))
     return distinctTypes(types.filter(type => type !== undefined))
   }
@@ -129,7 +129,7 @@ export class TaggedAggregate {
 
   /** Matches events appended through the aggregate API, and events tagged with the aggregate's id under one of these keys. */
   #criteria(types: readonly Buffer[]): Criteria {
-    return [AGGREGATE_KEY, ...types].map(key => ({ tags: [encodeTerm(this.id, key)], names: [] }))
+    return [AGGREGATE_TAG_KEY, ...types].map(key => ({ tags: [encodeTerm(this.id, key)], names: [] }))
   }
 
   #search(types: readonly Buffer[]): EventSearch {

@@ -1,8 +1,8 @@
 import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
 import { type AppendLimits, checkTransactionSize } from '../../core/append/append-limits.js'
-import { encodeTagged } from '../../core/append/stored-event.js'
+import { encodeTaggedEvent } from '../../core/append/stored-event.js'
 import { throwIfServerError } from '../../core/storage-error.js'
-import { type Condition, readSelection } from '../../core/tags/criteria.js'
+import { type AppendCondition, readEventQuery } from '../../core/tags/criteria.js'
 import { type DcbOptions, validateAndCountTags } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
@@ -12,7 +12,7 @@ const RequestField = { condition: 10, event: 18, retriedFrom: 80_000 } as const
 export class AppendRequest {
   /** The events, in stored form. */
   readonly events: Buffer[] = []
-  condition: Condition | undefined
+  condition: AppendCondition | undefined
   /** Set when a node retries the call after losing the response. If the first attempt was stored, its events are at or after this token. */
   retriedFrom: number | undefined
   #bytes = 0
@@ -44,7 +44,7 @@ export class AppendRequest {
         'AXONIQ-2001',
         `A transaction may have at most ${transactionTagsMax} tags (myelin.dcb.max-tags-per-transaction). Split it into smaller transactions`
       )
-    const stored = this.accept(encodeTagged(event))
+    const stored = this.accept(encodeTaggedEvent(event))
     this.#bytes += stored.length
     throwIfServerError(checkTransactionSize(this.events.length + 1, this.#bytes, this.limits))
     this.events.push(stored)
@@ -59,7 +59,7 @@ export class AppendRequest {
       )
     this.#bytes += bytes.length
     throwIfServerError(checkTransactionSize(this.events.length, this.#bytes, this.limits))
-    const { from, criteria } = readSelection(bytes, this.options.criteriaTermsMax)
+    const { from, criteria } = readEventQuery(bytes, this.options.criteriaTermsMax)
     this.condition = { from, criteria, bytes }
   }
 }

@@ -2,12 +2,12 @@ import { ServerError } from '../../../wire/index.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
 import type { Cancellable, TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type Condition, type ConditionCheckProgress, matchesTerms } from '../../core/tags/criteria.js'
+import { type AppendCondition, type ConditionCheckProgress, matchesTerms } from '../../core/tags/criteria.js'
 import { eventTerms } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
 import { ConflictMonitor } from './conflicts.js'
 import { DcbEntry, encodeConditionalAppend } from './dcb-entries.js'
-import type { Conflict, DcbState } from './dcb-state.js'
+import type { AppendConflict, DcbState } from './dcb-state.js'
 import { findTransaction, readEventIdentifier } from './find-transaction.js'
 import { SlowCheckMonitor } from './slow-checks.js'
 import type { DcbOptions } from './tag-limits.js'
@@ -58,7 +58,7 @@ export class ConditionalAppends {
     request: Pick<AppendRequest, 'condition' | 'events'>,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
-  ): Promise<AppendResult | Conflict> {
+  ): Promise<AppendResult | AppendConflict> {
     for (let round = 1; ; round++) {
       const outcome = await this.#checkAndPropose(request, slicer, since)
       if (!('isUnchecked' in outcome) || round === CHECK_ROUNDS_MAX) return outcome
@@ -69,7 +69,7 @@ export class ConditionalAppends {
     { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
-  ): Promise<AppendResult | Conflict> {
+  ): Promise<AppendResult | AppendConflict> {
     const { now } = this.#state
     const isMet =
       condition === undefined ||
@@ -83,7 +83,7 @@ export class ConditionalAppends {
     const { proposed } = this.#state
     if (condition !== undefined) proposed.set(entry, condition)
     try {
-      return (await this.store.propose(entry)) as AppendResult | Conflict
+      return (await this.store.propose(entry)) as AppendResult | AppendConflict
     } finally {
       proposed.delete(entry)
     }
@@ -94,10 +94,10 @@ export class ConditionalAppends {
   }
 
   async #check(
-    condition: Condition,
+    condition: AppendCondition,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
-  ): Promise<ConditionCheckProgress | Conflict> {
+  ): Promise<ConditionCheckProgress | AppendConflict> {
     const { tagChanges } = this.#state.now
     const outcome = await this.#search(condition, slicer, since)
     if (!('conflict' in outcome)) return outcome
@@ -107,10 +107,10 @@ export class ConditionalAppends {
   }
 
   #search(
-    condition: Condition,
+    condition: AppendCondition,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
-  ): Promise<ConditionCheckProgress | Conflict> {
+  ): Promise<ConditionCheckProgress | AppendConflict> {
     return this.state.read(async dcb => {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
@@ -132,7 +132,7 @@ export class ConditionalAppends {
    * returned. Otherwise the append runs again, but only if its own events match the criteria of its condition. In that case the two
    * attempts conflict with each other, so at most one of them is stored.
    */
-  async #retry(request: AppendRequest, caller: Cancellable): Promise<AppendResult | Conflict> {
+  async #retry(request: AppendRequest, caller: Cancellable): Promise<AppendResult | AppendConflict> {
     const { condition, events, retriedFrom = 0 } = request
     this.retries++
     // Without event identifiers, another client's events could be mistaken for the first attempt.

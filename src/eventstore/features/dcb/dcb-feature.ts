@@ -7,7 +7,7 @@ import { DcbState, type DcbStateDeps } from './dcb-state.js'
 import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagApi } from './tag-api.js'
-import { type SavedTagChanges, TagKey } from './tag-changes.js'
+import { type SavedTagChanges, TagKeyKind } from './tag-changes.js'
 import type { DcbOptions } from './tag-limits.js'
 
 /** Implements the RPCs of the DcbEventStore service. */
@@ -57,7 +57,7 @@ export class DcbApi {
 export const dcbFeature = defineFeature({
   name: 'dcb',
   entryKinds: DcbEntry,
-  keyKinds: TagKey,
+  keyKinds: TagKeyKind,
   async open(context, saved: SavedTagChanges | undefined, deps: DcbStateDeps) {
     const state = new DcbState(context, saved, deps)
     if (context.options.dcb === true) await state.indexes.open()

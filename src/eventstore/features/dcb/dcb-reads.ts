@@ -3,7 +3,7 @@ import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type MatchedEvent, readSelection, type Selection } from '../../core/tags/criteria.js'
+import { type EventQuery, type MatchedEvent, readEventQuery } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
@@ -32,9 +32,9 @@ export class DcbReads {
   }
 
   /** Decodes the start position and criteria of a read request. Throws if the criteria have too many terms. */
-  decodeSelection(request: Buffer): Selection {
+  decodeSelection(request: Buffer): EventQuery {
     this.state.current.requireActive()
-    return readSelection(request, this.options.criteriaTermsMax)
+    return readEventQuery(request, this.options.criteriaTermsMax)
   }
 
   /** Returns the position of the next event (GetHead). Every acknowledged event has a lower position, whichever node acknowledged it. */
@@ -67,7 +67,7 @@ export class DcbReads {
    * Yields the matching events below `head` in batches (Source). An empty batch signals that a large event follows. Throws AXONIQ-9000 if
    * retention has deleted a matching event.
    */
-  source(selection: Selection, head: number, caller: Cancellable): AsyncGenerator<MatchedEvent[]> {
+  source(selection: EventQuery, head: number, caller: Cancellable): AsyncGenerator<MatchedEvent[]> {
     return this.#select(selection, head, caller, 'fail')
   }
 
@@ -77,7 +77,7 @@ export class DcbReads {
    * closes its streams, and sets the abort reason to the error that the client should receive. The caller may abort it too.
    */
   async *stream(
-    { from, criteria }: Selection,
+    { from, criteria }: EventQuery,
     controller: AbortController,
     reader = 'an application'
   ): AsyncGenerator<MatchedEvent[] | Idle> {
@@ -116,7 +116,7 @@ export class DcbReads {
   }
 
   async *#select(
-    { from, criteria }: Selection,
+    { from, criteria }: EventQuery,
     head: number,
     caller: Cancellable,
     deleted: 'fail' | 'skip'

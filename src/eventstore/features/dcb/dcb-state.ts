@@ -15,10 +15,10 @@ import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
   type ConditionCheckProgress,
   type Criteria,
-  type DeletedEvents,
-  matches,
-  readSelection,
-  type Selection
+  type DeletedEventMatcher,
+  type EventQuery,
+  matchesCriteria,
+  readEventQuery
 } from '../../core/tags/criteria.js'
 import {
   DcbEntry,
@@ -34,7 +34,7 @@ import { findTagKeysByValue } from './tag-keys.js'
 import { type SearchScope, TagSearch } from './tag-search.js'
 
 /** The result of an append whose condition is not met. `conflict` is the token of an event that violates the condition. */
-export interface Conflict {
+export interface AppendConflict {
   readonly conflict: number
   /**
    * Set if `apply` could not evaluate the condition, so the leader must check it again. This happens if an event that was stored or
@@ -47,7 +47,7 @@ export interface Conflict {
 export interface DcbStateDeps {
   readonly aggregates: { readonly classicEnd: number | undefined }
   readonly transformations: AppliedTransformations
-  readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEvents }
+  readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEventMatcher }
 }
 
 /** A conversion does not take effect while more events than this are unindexed, because every DCB call would have to scan them. */
@@ -59,9 +59,9 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly indexes: VersionedTagIndex
   readonly changes: TagChanges
   /** The decoded conditions of the entries that this node is proposing, so that `prepare` does not have to decode them again. */
-  readonly proposed = new Map<Buffer, Selection>()
+  readonly proposed = new Map<Buffer, EventQuery>()
   /** The result of `prepare` for the next entry. The state does not change between `prepare` and `apply`. */
-  #prepared: { readonly refusal?: Conflict; readonly tags?: EventTags | undefined } | undefined
+  #prepared: { readonly refusal?: AppendConflict; readonly tags?: EventTags | undefined } | undefined
   readonly #cancellation = { cancelled: false }
 
   constructor(
@@ -82,7 +82,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.deps.transformations.transformedBefore
   }
 
-  get tombstones(): DeletedEvents {
+  get tombstones(): DeletedEventMatcher {
     return this.deps.retention.tombstones
   }
 
@@ -120,7 +120,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   /**
    * Fast path: returns true if in-memory state proves that nothing after `checked` violates the condition. Otherwise, use `findConflict`.
    */
-  isDefinitelyMet(condition: Selection, checked: ConditionCheckProgress): boolean {
+  isDefinitelyMet(condition: EventQuery, checked: ConditionCheckProgress): boolean {
     const { count, unchangedFrom } = this.changes
     if (checked.tagChanges < count && condition.from < unchangedFrom) return false
     const from = Math.max(condition.from, checked.head)
@@ -132,7 +132,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   /** Returns the token of an event that violates the condition, considering only the events stored or retagged since `checked`. */
   async findConflict(
-    { from, criteria }: Selection,
+    { from, criteria }: EventQuery,
     checked: ConditionCheckProgress,
     slicer: TimeSlicer
   ): Promise<number | undefined> {
@@ -219,14 +219,14 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   #mayMatch(criteria: Criteria, token: number, event: EventTags): boolean {
     return token < this.transformedBefore
       ? criteria.some(({ tags }) => tags.length > 0 && tags.every(tag => event.tags.has(tag)))
-      : matches(criteria, term => term === event.name || event.tags.has(term))
+      : matchesCriteria(criteria, term => term === event.name || event.tags.has(term))
   }
 
   #prepareAppend(entry: Buffer): Promise<void> | undefined {
     const { checked, condition: bytes } = decodeCheckedCondition(entry)
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     const condition =
-      bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
+      bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readEventQuery(bytes))
     // Replicas may see different names for an event that is being transformed, and may be unable to read an expired event.
     const comparableFrom = Math.max(this.transformedBefore, this.deps.retention.expiredBefore)
     if (condition !== undefined && Math.max(condition.from, checked.head) < comparableFrom) {

@@ -1,7 +1,7 @@
-import { encodePair, FieldReader, readAggregateKey, wrapMessage } from '../../../wire/index.js'
-import { isTagged, withoutMarker } from '../../core/append/stored-event.js'
+import { encodeKeyValuePair, FieldReader, readAggregateKey, wrapMessage } from '../../../wire/index.js'
+import { isTagged, withoutFormatByte } from '../../core/append/stored-event.js'
 import {
-  AGGREGATE_KEY,
+  AGGREGATE_TAG_KEY,
   decodeTagKey,
   encodeTerm,
   eventTerms,
@@ -19,13 +19,13 @@ export interface EventTags {
 
 /** Returns the name and tags that an event was stored with. */
 export function storedTags(stored: Buffer): EventTags {
-  const message = withoutMarker(stored)
+  const message = withoutFormatByte(stored)
   return { name: eventTerms(stored)[0]!, tags: isTagged(stored) ? readTags(message) : aggregateTags(message) }
 }
 
 /** Returns the tags that clients can see, each as an encoded `Tag`. The internal aggregate tag is omitted. */
 export function visibleTags({ tags }: EventTags): Buffer[] {
-  return [...tags].filter(([term]) => !decodeTagKey(term)?.equals(AGGREGATE_KEY)).map(([, tag]) => tag)
+  return [...tags].filter(([term]) => !decodeTagKey(term)?.equals(AGGREGATE_TAG_KEY)).map(([, tag]) => tag)
 }
 
 /** Reads the tags of an encoded `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
@@ -54,5 +54,5 @@ function aggregateTags(event: Buffer): Map<Term, Buffer> {
   const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return new Map()
   const { type, id } = aggregate
-  return new Map([type, AGGREGATE_KEY].map(key => [encodeTerm(id, key), encodePair(key, id)]))
+  return new Map([type, AGGREGATE_TAG_KEY].map(key => [encodeTerm(id, key), encodeKeyValuePair(key, id)]))
 }

@@ -1,6 +1,6 @@
 import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
 import type { MatchedEvent } from '../../core/tags/criteria.js'
-import { decodeFileOffset, decodeSizeBound, type Match } from './index/posting-list.js'
+import { decodeFileOffset, decodeSizeBound, type IndexMatch } from './index/posting-list.js'
 
 /** Limits on a single read. They bound the memory that a stalled reader holds, unless one event alone exceeds the byte limit. */
 export const EVENTS_PER_READ = 128
@@ -13,14 +13,14 @@ export async function readEventAt(segments: EventSegments, token: number): Promi
 }
 
 /** Returns whether this single event may be larger than `BYTES_PER_READ`. */
-export function isLargeEvent({ location }: Match): boolean {
+export function isLargeEvent({ location }: IndexMatch): boolean {
   return location !== undefined && decodeSizeBound(location) > BYTES_PER_READ
 }
 
 /** Reads the events of `matches`, starting at index `start`. Returns as many events as fit in one read, and at least one. */
 export async function readMatches(
   segments: EventSegments,
-  matches: readonly Match[],
+  matches: readonly IndexMatch[],
   start: number
 ): Promise<MatchedEvent[]> {
   const next = matches.slice(start, start + EVENTS_PER_READ)

@@ -1,5 +1,5 @@
 import type { ContextOptions } from '../../core/event-store-options.js'
-import { type Selection, termCount } from '../../core/tags/criteria.js'
+import { type EventQuery, termCount } from '../../core/tags/criteria.js'
 
 const SLOW_CHECK_MS = 1000
 const LOG_INTERVAL_MS = 10_000
@@ -12,7 +12,7 @@ export class SlowCheckMonitor {
   constructor(private readonly options: Pick<ContextOptions, 'clock' | 'log' | 'name'>) {}
 
   /** Runs and times a check. Checks that throw are timed too, because the client may have cancelled the call after waiting too long. */
-  async measure<T>({ from, criteria }: Selection, check: () => Promise<T>): Promise<T> {
+  async measure<T>({ from, criteria }: EventQuery, check: () => Promise<T>): Promise<T> {
     const { clock, log, name } = this.options
     const startedMs = clock.monotonicMs()
     try {

@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import { contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { Term } from '../../core/tags/terms.js'
 import type { TagChange } from './dcb-entries.js'
@@ -8,7 +8,7 @@ import type { SearchRange } from './index/posting-list.js'
 import { tooManyTagsError } from './tag-limits.js'
 
 /** The state store key kinds that record tag changes. */
-export const TagKey = {
+export const TagKeyKind = {
   /** Suffix: token of a retagged event. Value: its name and current tags. */
   current: 0x61,
   /** Bucket: one tag. Suffix: token of an event that the tag was added to (it may have been removed since). */
@@ -48,19 +48,19 @@ export class TagChanges implements SavedTagChanges {
   /** Returns an event's name and current tags, or undefined if its tags have never been changed. */
   async current(token: number): Promise<EventTags | undefined> {
     if (token >= this.unchangedFrom) return undefined
-    const value = await this.overlay.get(this.#bucket(TagKey.current), encodeOrdered(token))
+    const value = await this.overlay.get(this.#bucket(TagKeyKind.current), encodeSortable(token))
     return value && decodeEventTags(value)
   }
 
   /** Returns the tokens of the events that this tag has ever been added to, in ascending order. */
   async tokensWithAddedTag(tag: Term, { from, to, limit }: SearchRange): Promise<number[]> {
-    const range = { gte: encodeOrdered(from), lt: encodeOrdered(to), limit }
-    return (await this.overlay.range(this.#addedBucket(tag), range)).map(item => decodeOrdered(item.suffix))
+    const range = { gte: encodeSortable(from), lt: encodeSortable(to), limit }
+    return (await this.overlay.range(this.#addedBucket(tag), range)).map(item => decodeSortable(item.suffix))
   }
 
   /** Returns the token of the event affected by a change. `change` must be less than `count`. */
   async tokenOf(change: number): Promise<number> {
-    return decodeOrdered((await this.overlay.get(this.#bucket(TagKey.change), encodeOrdered(change)))!)
+    return decodeSortable((await this.overlay.get(this.#bucket(TagKeyKind.change), encodeSortable(change)))!)
   }
 
   /** Adds tags to an event whose current tags are `event`. If that would exceed a limit, changes nothing and returns AXONIQ-2001. */
@@ -74,7 +74,7 @@ export class TagChanges implements SavedTagChanges {
         'AXONIQ-2001',
         `The tags of event ${token} would exceed ${TAGS_BYTES_MAX} bytes in total. Remove some tags first`
       )
-    for (const [term] of added) this.overlay.put(this.#addedBucket(term), encodeOrdered(token), EMPTY)
+    for (const [term] of added) this.overlay.put(this.#addedBucket(term), encodeSortable(token), EMPTY)
     this.#store(token, value)
     return undefined
   }
@@ -91,8 +91,8 @@ export class TagChanges implements SavedTagChanges {
   }
 
   #store(token: number, tags: Buffer): void {
-    this.overlay.put(this.#bucket(TagKey.current), encodeOrdered(token), tags)
-    this.overlay.put(this.#bucket(TagKey.change), encodeOrdered(this.count++), encodeOrdered(token))
+    this.overlay.put(this.#bucket(TagKeyKind.current), encodeSortable(token), tags)
+    this.overlay.put(this.#bucket(TagKeyKind.change), encodeSortable(this.count++), encodeSortable(token))
     this.unchangedFrom = Math.max(this.unchangedFrom, token + 1)
   }
 
@@ -102,6 +102,6 @@ export class TagChanges implements SavedTagChanges {
 
   /** Terms are length-prefixed, so no bucket is a prefix of another. */
   #addedBucket(tag: Term): Buffer {
-    return Buffer.concat([this.#bucket(TagKey.added), Buffer.from(tag, 'latin1')])
+    return Buffer.concat([this.#bucket(TagKeyKind.added), Buffer.from(tag, 'latin1')])
   }
 }

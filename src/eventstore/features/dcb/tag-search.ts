@@ -3,14 +3,14 @@ import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import {
   type Criteria,
   type MatchedEvent,
-  matches,
+  matchesCriteria,
   matchesTerms,
   termCount
 } from '../../core/tags/criteria.js'
 import { eventTerms, type Term } from '../../core/tags/terms.js'
 import {
   encodeLocation,
-  type Match,
+  type IndexMatch,
   mergeMatches,
   type SearchRange,
   searchedRangeEnd
@@ -35,7 +35,7 @@ export interface SearchScope {
 
 /** All matches from the start of a range up to `next` (exclusive). May be empty. */
 interface Page {
-  readonly found: readonly Match[]
+  readonly found: readonly IndexMatch[]
   readonly next: number
 }
 
@@ -102,7 +102,7 @@ export class TagSearch {
     }
   }
 
-  async #firstMatch(from: number, to: number): Promise<Match | undefined> {
+  async #firstMatch(from: number, to: number): Promise<IndexMatch | undefined> {
     for (let at = Math.max(from, this.scope.segments.firstToken); at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: 1 })
       if (found[0] !== undefined) return found[0]
@@ -133,7 +133,7 @@ export class TagSearch {
     if (criteria.some(({ tags }) => tags.length === 0)) return this.#scan(range)
     const byTags = criteria.map(({ tags }) => ({ tags, names: [] }))
     const { found: candidates, next } = await new TagSearch(scope, byTags, slicer).#searchIndex(range)
-    const found: Match[] = []
+    const found: IndexMatch[] = []
     for (let read = 0; read < candidates.length; ) {
       for (const { event } of await readMatches(scope.segments, candidates, read)) {
         if (matchesTerms(criteria, eventTerms(event))) found.push(candidates[read]!)
@@ -145,7 +145,7 @@ export class TagSearch {
   }
 
   /** Reads the event's current name. Returns undefined, without a read, if the event is newer than all transformed events. */
-  async #currentName(match: Match): Promise<Term | undefined> {
+  async #currentName(match: IndexMatch): Promise<Term | undefined> {
     const { segments, transformedBefore = 0 } = this.scope
     if (match.token >= transformedBefore) return undefined
     return eventTerms((await readMatches(segments, [match], 0))[0]!.event)[0]
@@ -159,7 +159,7 @@ export class TagSearch {
     const { index } = this.scope
     let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
     if (source === undefined) return this.#scan(range)
-    const found: Match[] = []
+    const found: IndexMatch[] = []
     const filterCost = WorkCost.term * termCount(this.criteria)
     let next = range.from
     try {
@@ -196,7 +196,7 @@ export class TagSearch {
       .cursor(from)
       .next(Math.min(to - from, EVENTS_PER_READ), BYTES_PER_READ, positions)
     const criteriaCost = termCount(criteria)
-    const found: Match[] = []
+    const found: IndexMatch[] = []
     let token = from
     for (const event of events) {
       const terms = criteria.length === 0 ? undefined : eventTerms(event)
@@ -220,7 +220,11 @@ export class TagSearch {
    * Applies tag changes to a page. The candidates are the events that matched when they were stored, plus the events that later received
    * one of the criteria's tags. Each candidate is evaluated against its current tags.
    */
-  async #applyTagChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
+  async #applyTagChanges(
+    changes: TagChanges,
+    stored: readonly IndexMatch[],
+    range: SearchRange
+  ): Promise<Page> {
     const { criteria, slicer } = this
     let candidates = stored
     const requestedTags = this.scope.ignoresAddedTags ? [] : criteria.flatMap(({ tags }) => tags)
@@ -234,11 +238,11 @@ export class TagSearch {
       if (slicer.spend(WorkCost.key)) await slicer.pause()
     }
     const cost = WorkCost.key + termCount(criteria)
-    const found: Match[] = []
+    const found: IndexMatch[] = []
     for (const candidate of candidates) {
       const now = await changes.current(candidate.token)
       const name = now && ((await this.#currentName(candidate)) ?? now.name)
-      if (now === undefined || matches(criteria, term => term === name || now.tags.has(term)))
+      if (now === undefined || matchesCriteria(criteria, term => term === name || now.tags.has(term)))
         found.push(candidate)
       if (slicer.spend(cost)) await slicer.pause()
     }

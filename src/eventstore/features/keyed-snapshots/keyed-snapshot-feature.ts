@@ -5,7 +5,7 @@ import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
-import { type KeyedSnapshot, KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
+import { type KeyedSnapshot, KeyedSnapshotKeyKind, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOTS_PER_READ = 16
 /** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
@@ -75,7 +75,7 @@ export class KeyedSnapshotApi {
 export const keyedSnapshotFeature = defineFeature({
   name: 'keyedSnapshots',
   entryKinds: KeyedSnapshotEntry,
-  keyKinds: KeyedSnapshotKey,
+  keyKinds: KeyedSnapshotKeyKind,
   open: context => new KeyedSnapshotState(context.overlay, context.keySpace),
   serve: (store, state, deps: KeyedSnapshotDeps) => new KeyedSnapshotApi(store, state, deps)
 })

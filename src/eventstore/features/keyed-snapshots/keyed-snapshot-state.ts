@@ -13,7 +13,7 @@ import {
 } from './keyed-snapshot-entries.js'
 
 /** The state store key kinds for DCB snapshots. */
-export const KeyedSnapshotKey = {
+export const KeyedSnapshotKeyKind = {
   /** Suffix: key hash. Value: the highest sequence, a `u8` flag for whether older snapshots exist, and the snapshot. */
   newest: 0x64,
   /** Bucket: key hash. Suffix: sequence. Value: a snapshot other than the newest. */
@@ -50,7 +50,7 @@ export class KeyedSnapshotState implements FeatureState {
   ) {}
 
   async newest(id: Buffer): Promise<NewestSnapshot | undefined> {
-    return decodeNewest(await this.overlay.get(this.#bucket(KeyedSnapshotKey.newest), id))
+    return decodeNewest(await this.overlay.get(this.#bucket(KeyedSnapshotKeyKind.newest), id))
   }
 
   /** Returns the snapshots other than the newest with `from` ≤ sequence < `to`, in descending order. */
@@ -59,14 +59,14 @@ export class KeyedSnapshotState implements FeatureState {
     { from, to, limit }: { from: bigint; to: bigint; limit: number }
   ): Promise<KeyedSnapshot[]> {
     const range = { gte: encodeSequence(from), lt: encodeSequence(to), reverse: true, limit }
-    const items = await this.overlay.range(this.#bucket(KeyedSnapshotKey.older, id), range)
+    const items = await this.overlay.range(this.#bucket(KeyedSnapshotKeyKind.older, id), range)
     return items.map(({ suffix, value }) => ({ sequence: decodeSequence(suffix), snapshot: value }))
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     const { id } = decodeSnapshotEntry(data)
     const deletes = kind !== KeyedSnapshotEntry.add
-    const newest = decodeNewest(this.overlay.peek(this.#bucket(KeyedSnapshotKey.newest), id))
+    const newest = decodeNewest(this.overlay.peek(this.#bucket(KeyedSnapshotKeyKind.newest), id))
     if (newest === undefined || (deletes && newest.hasOlder)) return this.#load(id, deletes)
     this.#prepared = { newest, lowest: [] }
     return undefined
@@ -86,14 +86,14 @@ export class KeyedSnapshotState implements FeatureState {
       newest = !hasOlder && newest.sequence < sequence ? undefined : { ...newest, hasOlder }
     }
     if (kind !== KeyedSnapshotEntry.delete) newest = this.#add(id, { sequence, snapshot }, newest)
-    if (newest === undefined) this.overlay.delete(this.#bucket(KeyedSnapshotKey.newest), id)
-    else this.overlay.put(this.#bucket(KeyedSnapshotKey.newest), id, encodeNewest(newest))
+    if (newest === undefined) this.overlay.delete(this.#bucket(KeyedSnapshotKeyKind.newest), id)
+    else this.overlay.put(this.#bucket(KeyedSnapshotKeyKind.newest), id, encodeNewest(newest))
     return below.length <= DELETIONS_MAX
   }
 
   async #load(id: Buffer, deletes: boolean): Promise<void> {
     const newest = await this.newest(id)
-    const bucket = this.#bucket(KeyedSnapshotKey.olderSequence, id)
+    const bucket = this.#bucket(KeyedSnapshotKeyKind.olderSequence, id)
     const items =
       deletes && newest?.hasOlder ? await this.overlay.range(bucket, { limit: DELETIONS_MAX + 1 }) : []
     this.#prepared = { newest, lowest: items.map(item => decodeSequence(item.suffix)) }
@@ -105,13 +105,13 @@ export class KeyedSnapshotState implements FeatureState {
       return { ...added, hasOlder: newest?.hasOlder ?? false }
     const [lower, higher] = added.sequence < newest.sequence ? [added, newest] : [newest, added]
     const suffix = encodeSequence(lower.sequence)
-    this.overlay.put(this.#bucket(KeyedSnapshotKey.older, id), suffix, lower.snapshot)
-    this.overlay.put(this.#bucket(KeyedSnapshotKey.olderSequence, id), suffix, EMPTY)
+    this.overlay.put(this.#bucket(KeyedSnapshotKeyKind.older, id), suffix, lower.snapshot)
+    this.overlay.put(this.#bucket(KeyedSnapshotKeyKind.olderSequence, id), suffix, EMPTY)
     return { ...higher, hasOlder: true }
   }
 
   #deleteOlder(id: Buffer, sequence: bigint): void {
-    for (const kind of [KeyedSnapshotKey.older, KeyedSnapshotKey.olderSequence])
+    for (const kind of [KeyedSnapshotKeyKind.older, KeyedSnapshotKeyKind.olderSequence])
       this.overlay.delete(this.#bucket(kind, id), encodeSequence(sequence))
   }
 

@@ -1,6 +1,6 @@
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
-import { encodeOrdered } from '../../core/state/keys.js'
+import { encodeSortable } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { SavedFeatures } from '../../core/state-schema.js'
 import { prepareDeletion } from './prepare-deletion.js'
@@ -13,7 +13,7 @@ import {
   type TimeWatermark
 } from './retention-entries.js'
 import {
-  RetentionKey,
+  RetentionKeyKind,
   RetentionState,
   type RetentionStateDeps,
   retentionAfterStateLoss,
@@ -52,7 +52,7 @@ export class RetentionApi {
 
   /** Allows primaries to offload the segments before this token once the secondaries have them. */
   async expireBefore(token: number): Promise<void> {
-    await this.#propose(RetentionEntry.expireBefore, encodeOrdered(token), RETENTION_FEATURE_VERSION)
+    await this.#propose(RetentionEntry.expireBefore, encodeSortable(token), RETENTION_FEATURE_VERSION)
   }
 
   /** Seals the active segment on every replica, unless it is empty. Returns a token that is a segment boundary on all replicas. */
@@ -104,7 +104,7 @@ export class RetentionApi {
 export const retentionFeature = defineFeature({
   name: NAME,
   entryKinds: RetentionEntry,
-  keyKinds: RetentionKey,
+  keyKinds: RetentionKeyKind,
   featureVersion: DELETION_FEATURE_VERSION,
   // Release 0.2.0 cannot open a state that has stubs or lacks its first segment files.
   manifestFormat: 3,

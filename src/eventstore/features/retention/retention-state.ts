@@ -1,7 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
-import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import { contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { Term } from '../../core/tags/terms.js'
 import {
   type DeletionStep,
@@ -13,7 +13,7 @@ import {
 import { TOMBSTONE_KEY_KIND, Tombstones } from './tombstones.js'
 
 /** The state store key kinds of the retention feature. */
-export const RetentionKey = {
+export const RetentionKeyKind = {
   /** Suffix: token of a watermark that still covers undeleted events. Value: the watermark's time. */
   watermark: 0x72,
   tombstone: TOMBSTONE_KEY_KIND
@@ -105,9 +105,9 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     const { segments, overlay } = this.context
     if (this.markedBefore <= segments.firstToken) return undefined
     this.#oldestWatermark ??= overlay
-      .range(this.#watermarkBucket, { gte: encodeOrdered(segments.firstToken + 1), limit: 1 })
+      .range(this.#watermarkBucket, { gte: encodeSortable(segments.firstToken + 1), limit: 1 })
       .then(
-        ([item]) => item && { token: decodeOrdered(item.suffix), atMs: decodeOrdered(item.value) },
+        ([item]) => item && { token: decodeSortable(item.suffix), atMs: decodeSortable(item.value) },
         (error: unknown) => {
           this.#oldestWatermark = undefined
           throw error
@@ -125,9 +125,9 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     this.#oldestWatermark = undefined
     switch (kind) {
       case RetentionEntry.expireBefore:
-        return this.#expireBefore(decodeOrdered(body))
+        return this.#expireBefore(decodeSortable(body))
       case RetentionEntry.deleteBefore:
-        return this.#deleteBefore(decodeOrdered(body))
+        return this.#deleteBefore(decodeSortable(body))
       case RetentionEntry.seal:
         return this.#seal()
       case RetentionEntry.watermark:
@@ -153,7 +153,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   }
 
   get #watermarkBucket(): Buffer {
-    return contextBucket(RetentionKey.watermark, this.context.keySpace)
+    return contextBucket(RetentionKeyKind.watermark, this.context.keySpace)
   }
 
   #seal(): number {
@@ -165,7 +165,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #recordWatermark({ mark, isSeal }: ReturnType<typeof decodeWatermark>): void {
     if (mark.token < this.markedBefore) return
     if (mark.token > Math.max(this.markedBefore, this.saved.deletedBefore))
-      this.context.overlay.put(this.#watermarkBucket, encodeOrdered(mark.token), encodeOrdered(mark.atMs))
+      this.context.overlay.put(this.#watermarkBucket, encodeSortable(mark.token), encodeSortable(mark.atMs))
     this.saved = { ...this.saved, markedBefore: mark.token, ...(isSeal && { lastSeal: mark }) }
   }
 
@@ -190,7 +190,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
       tombstonesWritten++
     }
     this.saved = { ...this.saved, tombstonesWritten }
-    overlay.delete(this.#watermarkBucket, encodeOrdered(to))
+    overlay.delete(this.#watermarkBucket, encodeSortable(to))
     // `apply` can no longer check append conditions against these events. If the leader's check did not cover them, the leader has to check
     // again, using the tombstones.
     this.#expireBefore(to)

@@ -3,14 +3,20 @@ import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
 import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import { contextBucket } from '../../core/state/keys.js'
-import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
-import { AGGREGATE_KEY, decodeKeyField, encodeTerm, type Term, termKeyField } from '../../core/tags/terms.js'
+import type { Criteria, DeletedEventMatcher } from '../../core/tags/criteria.js'
+import {
+  AGGREGATE_TAG_KEY,
+  decodeKeyField,
+  encodeTerm,
+  type Term,
+  termKeyField
+} from '../../core/tags/terms.js'
 
 /**
  * Records that events with a given tag or name have been deleted.
  *
  * - `key`: the first 12 bytes of the SHA-256 of the tag value or name, followed by the tag key as encoded in a `Term`.
- * - `value`: the `u48` token of the last such event. For `AGGREGATE_KEY`, the aggregate type follows, encoded like a tag key.
+ * - `value`: the `u48` token of the last such event. For `AGGREGATE_TAG_KEY`, the aggregate type follows, encoded like a tag key.
  */
 export interface Tombstone {
   readonly key: Buffer
@@ -25,7 +31,7 @@ const TOKEN_BYTES = 6
 /** One more than the number of tag keys that an aggregate may have (see `tag-keys.ts`). */
 const KEYS_MAX = 1001
 
-/** Creates the tombstone for a term. If the term's key is `AGGREGATE_KEY`, `typeTag` is the tag that holds the aggregate type. */
+/** Creates the tombstone for a term. If the term's key is `AGGREGATE_TAG_KEY`, `typeTag` is the tag that holds the aggregate type. */
 export function createTombstone(term: Term, token: number, typeTag?: Term): Tombstone {
   const value = Buffer.allocUnsafe(TOKEN_BYTES)
   value.writeUIntBE(token, 0, TOKEN_BYTES)
@@ -40,7 +46,7 @@ export function createTombstone(term: Term, token: number, typeTag?: Term): Tomb
  * Stores and queries tombstones, which are replicated state. Without them, an entity whose events were deleted would look like an entity
  * that never had events.
  */
-export class Tombstones implements DeletedEvents {
+export class Tombstones implements DeletedEventMatcher {
   constructor(
     private readonly context: Pick<StateServices, 'segments' | 'overlay' | 'keySpace'>,
     private readonly retention: {
@@ -92,7 +98,7 @@ export class Tombstones implements DeletedEvents {
 
   /** Returns the aggregate type of this aggregate's last deleted event. Considers only events appended through the aggregate API. */
   async aggregateType(id: Buffer): Promise<Buffer | undefined> {
-    const value = this.areRelevant ? await this.#get(encodeTerm(id, AGGREGATE_KEY)) : undefined
+    const value = this.areRelevant ? await this.#get(encodeTerm(id, AGGREGATE_TAG_KEY)) : undefined
     return value && decodeKeyField(value.toString('latin1', TOKEN_BYTES))
   }
 

@@ -7,7 +7,7 @@ import {
   scanEvent
 } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize } from '../../core/append/append-limits.js'
-import { encodePositioned, encodeUntagged } from '../../core/append/stored-event.js'
+import { encodeAggregateApiEvent, encodeWithEmptyTags } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -15,7 +15,7 @@ import { throwIfServerError } from '../../core/storage-error.js'
 import { encodeScheduleBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { recoverSchedules } from './schedule-recovery.js'
 import { ScheduleState, type ScheduleStateDeps } from './schedule-state.js'
-import { ScheduleKey } from './schedule-store.js'
+import { ScheduleKeyKind } from './schedule-store.js'
 import { Scheduler } from './scheduler.js'
 
 /** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */
@@ -44,7 +44,7 @@ export class ScheduleApi {
     checkEvents([event])
     throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfServerError(checkAggregate(aggregateIdentifier, sequenceNumber))
-    const stored = this.deps.dcb.isActive ? encodePositioned(event) : event
+    const stored = this.deps.dcb.isActive ? encodeAggregateApiEvent(event) : event
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
 
@@ -53,7 +53,7 @@ export class ScheduleApi {
     this.deps.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
     throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
-    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeUntagged(event) })
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeWithEmptyTags(event) })
   }
 
   /**
@@ -98,8 +98,8 @@ export class ScheduleApi {
 export const scheduleFeature = defineFeature({
   name: 'schedules',
   entryKinds: ScheduleEntry,
-  keyKinds: ScheduleKey,
-  eventKeyKinds: [ScheduleKey.schedule],
+  keyKinds: ScheduleKeyKind,
+  eventKeyKinds: [ScheduleKeyKind.schedule],
   initial: 0,
   open: (context, count: number, deps: ScheduleStateDeps) => new ScheduleState(context, count, deps),
   serve: (store, state, deps: ScheduleDeps) => new ScheduleApi(store, state, deps),

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { iterateEvents } from '../../../storage/index.js'
-import { withoutMarker, withPublishTime } from '../../core/append/stored-event.js'
+import { withoutFormatByte, withPublishTime } from '../../core/append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureRecovery, LostEntries } from '../../core/feature.js'
+import type { FeatureRecovery, RecoveryInput } from '../../core/feature.js'
 import { decodeScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
 
@@ -11,7 +11,7 @@ import { ScheduleStore } from './schedule-store.js'
  * files and must not be published again. `count` is the number of schedules that were pending at the checkpoint.
  */
 export async function recoverSchedules(
-  lost: LostEntries,
+  lost: RecoveryInput,
   count: number
 ): Promise<FeatureRecovery<number> | undefined> {
   const schedules = new ScheduleStore(lost, count)
@@ -75,6 +75,6 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
 /** Hashes an event without its timestamp and format marker, because those may be added only at publication. */
 function fingerprint(event: Buffer): string {
   return createHash('sha256')
-    .update(withoutMarker(withPublishTime(event, 0)))
+    .update(withoutFormatByte(withPublishTime(event, 0)))
     .digest('base64')
 }

@@ -2,7 +2,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import {
-  encodePositioned,
+  encodeAggregateApiEvent,
   isClassic,
   scanStoredEvent,
   withPublishTime
@@ -75,7 +75,7 @@ export class ScheduleState implements FeatureState<number> {
     if (scheduled === undefined) return undefined
     const event = withPublishTime(scheduled.event, storedAtMs)
     const isConverted = isClassic(event) && this.deps.aggregates.classicEnd !== undefined
-    const frames = encodeEventFrames([isConverted ? encodePositioned(event) : event])
+    const frames = encodeEventFrames([isConverted ? encodeAggregateApiEvent(event) : event])
     const result = this.deps.aggregates.append(entry, { storedAtMs, frames, scan: scanFrames(frames, 1) })
     if (result instanceof ServerError) {
       this.stored.fail(scheduled, result.message)

@@ -1,9 +1,9 @@
 import type { StateServices } from '../../core/feature.js'
-import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import { contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { ScheduleBody } from './schedule-entries.js'
 
 /** The state store key kinds of the schedule feature. */
-export const ScheduleKey = {
+export const ScheduleKeyKind = {
   /** Suffix: schedule token. Value: the scheduled event. */
   schedule: 0x54,
   /** Suffix: due time and schedule token. No value. */
@@ -84,9 +84,9 @@ export class ScheduleStore {
 
   /** Returns up to `limit` schedules that are due before `untilMs`, earliest first. */
   async due(untilMs: number, limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
-    const range = { lt: encodeOrdered(Math.max(0, untilMs)), limit }
+    const range = { lt: encodeSortable(Math.max(0, untilMs)), limit }
     const items = await this.context.overlay.range(this.#dueBucket(), range)
-    return items.map(item => ({ dueMs: decodeOrdered(item.suffix), token: item.suffix.toString('utf8', 8) }))
+    return items.map(item => ({ dueMs: decodeSortable(item.suffix), token: item.suffix.toString('utf8', 8) }))
   }
 
   async #load(token: string): Promise<void> {
@@ -99,11 +99,11 @@ export class ScheduleStore {
   }
 
   #bucket(): Buffer {
-    return contextBucket(ScheduleKey.schedule, this.context.keySpace)
+    return contextBucket(ScheduleKeyKind.schedule, this.context.keySpace)
   }
 
   #dueBucket(): Buffer {
-    return contextBucket(ScheduleKey.due, this.context.keySpace)
+    return contextBucket(ScheduleKeyKind.due, this.context.keySpace)
   }
 }
 
@@ -112,7 +112,7 @@ const EMPTY = Buffer.alloc(0)
 const FAILURE_CHARACTERS_MAX = 1000
 
 function dueSuffix(scheduled: ScheduledEvent): Buffer {
-  return Buffer.concat([encodeOrdered(Math.max(0, scheduled.dueMs)), Buffer.from(scheduled.token, 'utf8')])
+  return Buffer.concat([encodeSortable(Math.max(0, scheduled.dueMs)), Buffer.from(scheduled.token, 'utf8')])
 }
 
 /** Layout: `f64 dueMs, u16 length`, the failure message, the event. */

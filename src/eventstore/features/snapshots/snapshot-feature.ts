@@ -1,18 +1,18 @@
-import { checkEvents, markSnapshot, type ScannedEvent, scanEvent } from '../../../wire/index.js'
+import { checkEvents, type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import {
-  ENTRY_CHECK_FEATURE_VERSION,
   invalidSnapshotError,
+  SEQUENCE_CHECK_VERSION,
   SnapshotEntry,
   type SnapshotOptions,
   SnapshotState,
   type SnapshotStateDeps
 } from './snapshot-state.js'
-import { SnapshotKey, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
+import { SnapshotKeyKind, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
 
 export interface SnapshotDeps {
   readonly options: SnapshotOptions
@@ -52,7 +52,7 @@ export class SnapshotApi {
     const isDcb = this.deps.dcb.isActive
     if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
     const isChecked =
-      !isDcb && (options.checkSnapshotSequence || store.featureVersion < ENTRY_CHECK_FEATURE_VERSION)
+      !isDcb && (options.checkSnapshotSequence || store.featureVersion < SEQUENCE_CHECK_VERSION)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
     throwIfServerError(await store.propose(encodeEntry(store.header(kind), event)))
   }
@@ -66,7 +66,7 @@ export class SnapshotApi {
     await this.store.caughtUp()
     const range = { from: Math.max(0, from), to, limit: limit > 0 ? limit : Number.MAX_SAFE_INTEGER }
     const snapshots = await this.range(aggregateId, range)
-    return snapshots.map(snapshot => markSnapshot(snapshot.event))
+    return snapshots.map(snapshot => withSnapshotFlag(snapshot.event))
   }
 
   /** Returns an aggregate's snapshots in stored form, newest first, without a read barrier. */
@@ -113,9 +113,9 @@ export class SnapshotApi {
 export const snapshotFeature = defineFeature({
   name: 'snapshots',
   entryKinds: SnapshotEntry,
-  keyKinds: SnapshotKey,
-  eventKeyKinds: [SnapshotKey.snapshot],
-  featureVersion: ENTRY_CHECK_FEATURE_VERSION,
+  keyKinds: SnapshotKeyKind,
+  eventKeyKinds: [SnapshotKeyKind.snapshot],
+  featureVersion: SEQUENCE_CHECK_VERSION,
   initial: 0,
   open: (context, count: number, deps: SnapshotStateDeps) => new SnapshotState(context, count, deps),
   serve: (store, state, deps: SnapshotDeps) => new SnapshotApi(store, state, deps)

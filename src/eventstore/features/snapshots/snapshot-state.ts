@@ -11,7 +11,7 @@ export const SnapshotEntry = {
   checked: 2,
   /**
    * Stored without a check in `apply`. In a DCB context, the proposer has already checked the sequence number. Since
-   * `ENTRY_CHECK_FEATURE_VERSION`, this kind is also used if the check is disabled on the proposer.
+   * `SEQUENCE_CHECK_VERSION`, this kind is also used if the check is disabled on the proposer.
    */
   unchecked: 6
 } as const
@@ -20,7 +20,7 @@ export const SnapshotEntry = {
  * Starting with this feature version, the entry kind determines whether a snapshot's sequence number is checked. In earlier versions, each
  * replica used its own setting.
  */
-export const ENTRY_CHECK_FEATURE_VERSION = 2
+export const SEQUENCE_CHECK_VERSION = 2
 
 export interface SnapshotOptions {
   /** axoniq.axonserver.check-sequence-nr-for-snapshots */
@@ -67,8 +67,7 @@ export class SnapshotState implements FeatureState<number> {
 
   #check({ aggregateIdentifier, sequenceNumber }: ScannedEvent): ServerError | undefined {
     const { featureVersion, index } = this.context
-    if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.deps.options.checkSnapshotSequence)
-      return undefined
+    if (featureVersion < SEQUENCE_CHECK_VERSION && !this.deps.options.checkSnapshotSequence) return undefined
     const highest = index.highestSequence(aggregateIdentifier)
     assert(highest !== undefined, 'prepare() must be called before apply()')
     return sequenceNumber <= highest

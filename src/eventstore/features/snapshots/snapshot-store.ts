@@ -1,9 +1,9 @@
 import type { StateServices } from '../../core/feature.js'
 import { CACHED_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
-import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import { aggregateBucket, contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 
 /** The state store key kinds for aggregate snapshots. */
-export const SnapshotKey = {
+export const SnapshotKeyKind = {
   /** Bucket: one aggregate. Suffix: sequence number. Value: the snapshot. */
   snapshot: 0x53,
   /** Suffix: id of an aggregate that has at least one snapshot. No value. */
@@ -39,8 +39,8 @@ export class SnapshotStore {
 
   put(aggregateId: string, sequenceNumber: number, event: Buffer): void {
     const { keySpace, overlay } = this.context
-    const bucket = aggregateBucket(SnapshotKey.snapshot, keySpace, aggregateId)
-    overlay.put(bucket, encodeOrdered(sequenceNumber), event)
+    const bucket = aggregateBucket(SnapshotKeyKind.snapshot, keySpace, aggregateId)
+    overlay.put(bucket, encodeSortable(sequenceNumber), event)
     overlay.put(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'), PRESENT)
     this.count++
     this.#remember(aggregateId, true)
@@ -72,14 +72,14 @@ export class SnapshotStore {
   /** Returns an aggregate's snapshots in a range, newest first. */
   async range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
     if (this.count === 0 || range.to < range.from) return []
-    const bucket = aggregateBucket(SnapshotKey.snapshot, this.context.keySpace, aggregateId)
+    const bucket = aggregateBucket(SnapshotKeyKind.snapshot, this.context.keySpace, aggregateId)
     const items = await this.context.overlay.range(bucket, {
-      gte: encodeOrdered(range.from),
-      lt: encodeOrdered(Math.min(range.to, Number.MAX_SAFE_INTEGER - 1) + 1),
+      gte: encodeSortable(range.from),
+      lt: encodeSortable(Math.min(range.to, Number.MAX_SAFE_INTEGER - 1) + 1),
       reverse: true,
       limit: range.limit
     })
-    return items.map(item => ({ sequenceNumber: decodeOrdered(item.suffix), event: item.value }))
+    return items.map(item => ({ sequenceNumber: decodeSortable(item.suffix), event: item.value }))
   }
 
   close(): void {
@@ -95,7 +95,7 @@ export class SnapshotStore {
   }
 
   #presenceBucket(): Buffer {
-    return contextBucket(SnapshotKey.presence, this.context.keySpace)
+    return contextBucket(SnapshotKeyKind.presence, this.context.keySpace)
   }
 
   #remember(aggregateId: string, present: boolean): void {

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { PayloadPath } from '../../../search/index.js'
 import { FieldReader, readTypedMap } from '../../../wire/index.js'
-import { invalidRequestError, quote } from './stream-errors.js'
+import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 
 /** Returns the CRC-32 of an `Event`'s sequence key. Stored positions depend on the result, so it must never change. */
 type HashFunction = (event: Buffer, token: number) => number
@@ -41,7 +41,7 @@ function policyNamed(name: string): (parameters: readonly string[]) => HashFunct
   const policy = POLICIES.get(name || BY_AGGREGATE)
   if (policy !== undefined) return policy
   throw invalidRequestError(
-    `Unknown sequencing policy ${quote(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
+    `Unknown sequencing policy ${quoteTruncated(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
   )
 }
 

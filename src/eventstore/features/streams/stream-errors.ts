@@ -9,7 +9,7 @@ export function invalidRequestError(message: string): ServerError {
 export function unknownStreamError(context: string, id: string): ServerError {
   return new ServerError(
     'AXONIQ-2311',
-    `Context ${context} has no persistent stream ${quote(id)}. Check the id, or create the stream first`,
+    `Context ${context} has no persistent stream ${quoteTruncated(id)}. Check the id, or create the stream first`,
     { status: GrpcStatus.NOT_FOUND }
   )
 }
@@ -23,6 +23,6 @@ export function streamsNoLongerServedError(context: string): ServerError {
 }
 
 /** Truncates and quotes client-supplied text for use in a message. */
-export function quote(text: string): string {
+export function quoteTruncated(text: string): string {
   return JSON.stringify(text.slice(0, QUOTED_LENGTH_MAX))
 }

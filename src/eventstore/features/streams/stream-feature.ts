@@ -16,7 +16,7 @@ import {
   STREAM_FEATURE_VERSION,
   type StreamChange,
   StreamEntry,
-  StreamKey,
+  StreamKeyKind,
   StreamState
 } from './stream-state.js'
 import { type StreamStatus, streamStatuses } from './stream-status.js'
@@ -184,7 +184,7 @@ function checkName(what: 'id' | 'name', text: string): void {
 export const streamFeature = defineFeature({
   name: 'streams',
   entryKinds: StreamEntry,
-  keyKinds: StreamKey,
+  keyKinds: StreamKeyKind,
   featureVersion: STREAM_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
   serve: (store, state, deps: { readonly options: StreamOptions }) =>

@@ -17,7 +17,7 @@ import {
 export const StreamEntry = { change: 40 } as const
 
 /** The state store key kinds for streams. Suffix: stream id. Value: JSON. Positions change constantly, so they have their own key. */
-export const StreamKey = { record: 0x74, positions: 0x75 } as const
+export const StreamKeyKind = { record: 0x74, positions: 0x75 } as const
 
 /** The feature version that introduced persistent streams. */
 export const STREAM_FEATURE_VERSION = 3
@@ -112,7 +112,7 @@ export class StreamState implements FeatureState<number | undefined> {
 
   #put(record: StreamRecord, before?: StreamRecord): void {
     const { positions, ...rest } = record
-    const write = (key: keyof typeof StreamKey, value: object) =>
+    const write = (key: keyof typeof StreamKeyKind, value: object) =>
       this.context.overlay.put(this.#bucket(key), Buffer.from(record.id), Buffer.from(JSON.stringify(value)))
     this.records.set(record.id, record)
     write('positions', positions)
@@ -126,7 +126,7 @@ export class StreamState implements FeatureState<number | undefined> {
       this.context.overlay.delete(this.#bucket(key), Buffer.from(id))
   }
 
-  #bucket(key: keyof typeof StreamKey): Buffer {
-    return contextBucket(StreamKey[key], this.context.keySpace)
+  #bucket(key: keyof typeof StreamKeyKind): Buffer {
+    return contextBucket(StreamKeyKind[key], this.context.keySpace)
   }
 }

@@ -1,4 +1,4 @@
-import { ReturnedSegments } from '../../core/preserved/returned-segments.js'
+import { ReusableSegments } from '../../core/preserved/reusable-segments.js'
 import { quarantineForReplica } from '../../core/removal/quarantine.js'
 import { alternateKeySpace, bucketRange } from '../../core/state/keys.js'
 import type { TransformationWorkerDeps } from './segment-rewrite.js'
@@ -26,7 +26,7 @@ export async function eraseOldContent(environment: TransformationWorkerDeps): Pr
   )
   await discardReceived()
   // If the replica caught up from the log rather than by state transfer, the files of its preserved store are still on disk.
-  await new ReturnedSegments(options).release()
+  await new ReusableSegments(options).release()
   await waiter.until(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',
     async () => (await quarantineForReplica(options).listForContext(options)).length === 0

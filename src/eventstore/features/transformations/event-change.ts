@@ -1,7 +1,7 @@
 import { Event } from '../../../wire/generated/event.js'
 import { checkEvents, decodeMessage, replaceFields, scanEvent, wrapMessage } from '../../../wire/index.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
-import { encodePositioned, isAggregateApiEvent, isTagged } from '../../core/append/stored-event.js'
+import { encodeAggregateApiEvent, isAggregateApiEvent, isTagged } from '../../core/append/stored-event.js'
 import { FOOTER_BYTES_PER_CHANGE } from './disk-space.js'
 import { type ChangeBounds, transformationError } from './transformation.js'
 import type { EventChange } from './transformation-store.js'
@@ -33,7 +33,7 @@ export function prepareChange(token: number, stored: Buffer, replacement: Buffer
   const before = asClassicEvent(stored, token)
   if (replacement !== undefined) checkReplacement(token, before, replacement)
   const after = replacement ?? withContent(before, EMPTY_PAYLOAD)
-  const event = isAggregateApiEvent(stored) ? encodePositioned(after) : after
+  const event = isAggregateApiEvent(stored) ? encodeAggregateApiEvent(after) : after
   const { timestampMs } = scanEvent(after)
   const bounds = {
     from: token,

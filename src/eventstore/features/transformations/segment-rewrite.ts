@@ -4,8 +4,8 @@ import type { BackgroundServices, StateServices } from '../../core/feature.js'
 import type { BacklogItem } from './backlog.js'
 import { checkDiskSpace, rewrittenSegmentBytesMax } from './disk-space.js'
 import type { Transformation } from './transformation.js'
+import type { TransformationPoller } from './transformation-poller.js'
 import type { TransformationStore } from './transformation-store.js'
-import type { TransformationPoller } from './waiter.js'
 
 /** The dependencies shared by the steps of the transformation worker. */
 export interface TransformationWorkerDeps extends BackgroundServices {

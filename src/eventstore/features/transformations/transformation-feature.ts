@@ -19,7 +19,7 @@ import {
   TransformationState,
   type TransformationStateDeps
 } from './transformation-state.js'
-import { TransformationKey } from './transformation-store.js'
+import { TransformationKeyKind } from './transformation-store.js'
 import type { TransformationSummary } from './transformation-summary.js'
 
 /** A decoded `TransformRequest` (event.proto). */
@@ -184,8 +184,8 @@ async function storedEvent(
 export const transformationFeature = defineFeature({
   name: 'transformations',
   entryKinds: TransformationEntry,
-  keyKinds: TransformationKey,
-  eventKeyKinds: [TransformationKey.transformation],
+  keyKinds: TransformationKeyKind,
+  eventKeyKinds: [TransformationKeyKind.transformation],
   featureVersion: TRANSFORMATION_FEATURE_VERSION,
   async open(context, saved: SavedTransformations | undefined, deps: TransformationStateDeps) {
     const state = new TransformationState(context, saved, deps)

@@ -1,9 +1,9 @@
 import type { StateServices } from '../../core/feature.js'
-import { contextBucket, decodeOrdered, encodeOrdered, writeKey } from '../../core/state/keys.js'
+import { contextBucket, decodeSortable, encodeSortable, writeKey } from '../../core/state/keys.js'
 import type { Transformation } from './transformation.js'
 
 /** The state store key kind for transformations. The byte after the key space selects a `Section`. */
-export const TransformationKey = { transformation: 0x78 } as const
+export const TransformationKeyKind = { transformation: 0x78 } as const
 
 const Section = {
   /** Suffix: transformation number. Value: the finished transformation, as JSON. */
@@ -39,12 +39,12 @@ export class TransformationStore {
 
   putFinished(ended: Transformation): void {
     const value = Buffer.from(JSON.stringify(ended))
-    this.context.overlay.put(this.#bucket(Section.ended), encodeOrdered(ended.number), value)
+    this.context.overlay.put(this.#bucket(Section.ended), encodeSortable(ended.number), value)
   }
 
   /** Returns up to `limit` transformations whose number is below `number`, newest first. */
   async before(number: number, limit: number): Promise<Transformation[]> {
-    const range = { lt: encodeOrdered(number), reverse: true, limit }
+    const range = { lt: encodeSortable(number), reverse: true, limit }
     const items = await this.context.overlay.range(this.#bucket(Section.ended), range)
     return items.map(({ value }) => JSON.parse(value.toString('utf8')) as Transformation)
   }
@@ -60,14 +60,14 @@ export class TransformationStore {
     const limit = Math.min(PAGE_CHANGES_MAX, Math.ceil(PAGE_BYTES_MAX / extent.eventBytesMax))
     const range = { gte: changeSuffix(number, from), lt: changeSuffix(number, to), limit }
     const items = await this.context.overlay.range(this.#bucket(Section.change), range)
-    const changes = items.map(({ suffix, value }) => ({ token: decodeOrdered(suffix, 8), event: value }))
+    const changes = items.map(({ suffix, value }) => ({ token: decodeSortable(suffix, 8), event: value }))
     return { changes, next: changes.length < limit ? to : changes.at(-1)!.token + 1 }
   }
 
   /** Returns the number of the oldest transformation that still has stored changes. */
   async oldestWithChanges(): Promise<number | undefined> {
     const [first] = await this.context.overlay.range(this.#bucket(Section.change), { limit: 1 })
-    return first && decodeOrdered(first.suffix)
+    return first && decodeSortable(first.suffix)
   }
 
   /** Deletes changes from the state store. A checkpoint must have flushed them first. */
@@ -95,11 +95,11 @@ export class TransformationStore {
   }
 
   #bucket(section: number): Buffer {
-    const bucket = contextBucket(TransformationKey.transformation, this.context.keySpace)
+    const bucket = contextBucket(TransformationKeyKind.transformation, this.context.keySpace)
     return Buffer.concat([bucket, Buffer.of(section)])
   }
 }
 
 function changeSuffix(number: number, token: number): Buffer {
-  return Buffer.concat([encodeOrdered(number), encodeOrdered(token)])
+  return Buffer.concat([encodeSortable(number), encodeSortable(token)])
 }

@@ -5,7 +5,7 @@ import { eraseOldContent } from './erasure.js'
 import { rewriteSegments, type TransformationWorkerDeps } from './segment-rewrite.js'
 import type { Transformation } from './transformation.js'
 import { proposeStep } from './transformation-entries.js'
-import { TransformationPoller } from './waiter.js'
+import { TransformationPoller } from './transformation-poller.js'
 
 /** The subset of the transformation state that the worker reads and updates. */
 interface WorkerState extends Pick<TransformationWorkerDeps, 'context' | 'stored'> {

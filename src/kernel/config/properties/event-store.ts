@@ -7,7 +7,7 @@ import {
   float,
   group,
   int,
-  type PropertyRow
+  type UngroupedProperty
 } from '../property.js'
 
 const INDEX_FORMATS = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
@@ -101,7 +101,7 @@ export const SNAPSHOT_FILE_PROPERTIES = storeProperties('snapshot', [
   })
 ])
 
-function storeProperties<Kind extends 'event' | 'snapshot', More extends PropertyRow<string>>(
+function storeProperties<Kind extends 'event' | 'snapshot', More extends UngroupedProperty<string>>(
   kind: Kind,
   more: readonly More[],
   indexAliases: readonly string[] = []

@@ -143,7 +143,7 @@ export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
 
 const DASHBOARD = { noEffect: 'The dashboard is updated once per second.' }
 
-export const PERFORMANCE_PROPERTIES = group('Metrics', 'axoniq.axonserver', [
+export const THREAD_AND_METRICS_PROPERTIES = group('Metrics', 'axoniq.axonserver', [
   int('.executor-thread-count', 4, 'Number of threads that handle calls from clients.', THREADS),
   int('.cluster-executor-thread-count', 4, 'Number of threads that handle calls from other nodes.', THREADS),
   int('.command-threads', 1, 'Number of threads that send commands to a client.', {

@@ -3,7 +3,7 @@ import type { Settings } from '../../settings.js'
 import { findTlsEnablingProperty, httpClientAuth } from './tls-settings.js'
 
 /** A way to bypass a protection that the configuration enables. The strings have no trailing period. */
-export interface Exposure {
+export interface MtlsBypass {
   readonly title: string
   readonly meaning: string
   readonly remedy: string
@@ -13,14 +13,14 @@ export interface Exposure {
  * Finds ports on which callers can bypass mutual TLS, even though all settings are valid and in effect. An exposure does not prevent
  * startup, because a firewall may block the port. `myelin config check` reports it as an error; the log and `myelin status` only warn.
  */
-export function findExposures(settings: Settings): Exposure[] {
+export function findMtlsBypasses(settings: Settings): MtlsBypass[] {
   const isMutual =
     findTlsEnablingProperty(settings, 'grpc') !== undefined &&
     settings.string('axoniq.axonserver.ssl.client-auth') === 'require'
   return isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : []
 }
 
-function openHttpPort(settings: Settings): Exposure[] {
+function openHttpPort(settings: Settings): MtlsBypass[] {
   if (!hasPlugin(settings, 'rest') || isLoopback(settings.string('server.address') ?? '')) return []
   const { mode, property } = httpClientAuth(settings)
   const hasHttps = findTlsEnablingProperty(settings, 'http') !== undefined
@@ -47,7 +47,7 @@ function openHttpPort(settings: Settings): Exposure[] {
 }
 
 /** Access control also protects the internal port: peers need the internal token, and a random one is used if none is set. */
-function openInternalPort(settings: Settings): Exposure[] {
+function openInternalPort(settings: Settings): MtlsBypass[] {
   const isClosed =
     !hasPlugin(settings, 'peers') ||
     isLoopback(settings.string('myelin.cluster.bind-address') ?? '') ||

@@ -1,11 +1,11 @@
 import { isWildcard } from '../../address.js'
 import type { Settings } from '../../settings.js'
-import { normalizeEnvironmentName } from '../key.js'
+import { normalizeEnvVarName } from '../key.js'
 import type { PropertyName } from '../property-table.js'
 import type { ResolvedValues } from '../resolved-values.js'
 import type { ConfigurationSource, MatchedEntry, RawEntry } from '../sources/source.js'
 import { suggestName } from '../suggestion.js'
-import { findExposures } from './exposures.js'
+import { findMtlsBypasses } from './exposures.js'
 import { KNOWN_PROPERTY_RULES } from './known-rules.js'
 import {
   type ActiveProtections,
@@ -23,7 +23,7 @@ export interface SecurityReview {
   /** Errors that prevent startup. */
   readonly refusals: readonly string[]
   readonly warnings: readonly string[]
-  /** Ports that bypass mutual TLS; see `findExposures`. */
+  /** Ports that bypass mutual TLS; see `findMtlsBypasses`. */
   readonly exposures: readonly string[]
 }
 
@@ -85,7 +85,7 @@ export function reviewSecurity(
     // `findUnknownKeys` already warns about keys in Myelin's own namespaces.
     if (outcome?.action === 'refuse' || !/^(axoniq|myelin)/.test(id)) report(key, where, outcome)
   }
-  const exposures = findExposures(settings).map(
+  const exposures = findMtlsBypasses(settings).map(
     ({ title, meaning, remedy }) => `${title}. ${meaning}. ${remedy}.`
   )
   return { refusals, warnings, exposures }
@@ -149,5 +149,5 @@ function unknownEntries(sources: readonly ConfigurationSource[]): Map<string, Ra
 const LIST_INDEX = /(\[\d+\]|_\d+_?)$/
 
 function idOf(key: string): string {
-  return normalizeEnvironmentName(key.replace(LIST_INDEX, '')).replace(/[^a-z0-9]/g, '')
+  return normalizeEnvVarName(key.replace(LIST_INDEX, '')).replace(/[^a-z0-9]/g, '')
 }

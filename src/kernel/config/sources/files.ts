@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { ConfigurationError } from '../configuration-error.js'
 import type { PropertyIndex } from '../property-index.js'
-import { type ConfigurationLocation, profileVariant } from './locations.js'
+import { type ConfigurationLocation, profileFilePath } from './locations.js'
 import { parseProperties } from './properties-file.js'
 import { type ConfigurationSource, matchFileEntries } from './source.js'
 import { parseYaml } from './yaml-file.js'
@@ -11,7 +11,7 @@ import { parseYaml } from './yaml-file.js'
 const EXTENSIONS = ['.yaml', '.yml', '.properties']
 const FILE_BYTES_MAX = 4 * 1024 * 1024
 
-export interface FileReader {
+export interface ConfigFileReader {
   /** Reads the files that have no profile suffix. */
   base(): FileSource[]
   /** Reads the profile-specific variants of those files. */
@@ -25,12 +25,12 @@ export interface FileSource extends ConfigurationSource {
   readonly profiles: readonly string[] | undefined
 }
 
-export function createFileReader(
+export function createConfigFileReader(
   locations: readonly ConfigurationLocation[],
   baseName: string,
   cwd: string,
   index: PropertyIndex
-): FileReader {
+): ConfigFileReader {
   const read = (file: File) => readConfigurationFile(file, cwd, index)
   const files = locations.flatMap((location): File[] => {
     const { kind, path } = location
@@ -40,7 +40,7 @@ export function createFileReader(
   })
   return {
     base: () => files.flatMap(read),
-    forProfile: profile => files.flatMap(file => read({ ...file, path: profileVariant(file.path, profile) }))
+    forProfile: profile => files.flatMap(file => read({ ...file, path: profileFilePath(file.path, profile) }))
   }
 }
 

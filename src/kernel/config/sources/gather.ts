@@ -2,7 +2,7 @@ import type { PropertyIndex } from '../property-index.js'
 import { mergeSources, resolveList } from '../resolved-values.js'
 import { parseArguments, parseJavaOptions } from './arguments.js'
 import { parseApplicationJson, readEnvironment } from './environment.js'
-import { createFileReader } from './files.js'
+import { createConfigFileReader } from './files.js'
 import { type DocumentSearchOptions, readDocuments } from './imports.js'
 import { findLocations } from './locations.js'
 import { activeProfiles } from './profiles.js'
@@ -63,7 +63,7 @@ function* unusedNames(
   { locations, baseName, index, env, cwd }: DocumentSearchOptions
 ): Generator<string> {
   const directories = locations.filter(({ kind }) => kind === 'directory')
-  const hasFiles = (name: string) => createFileReader(directories, name, cwd, index).base().length > 0
+  const hasFiles = (name: string) => createConfigFileReader(directories, name, cwd, index).base().length > 0
   if (!resolveList(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
   const { where } = mergeSources(sources).get(NAME)!
   yield `${NAME} (${where}) works only on the command line, and only with a single name. ${UNREAD} Pass --${NAME}=<name>, or remove the property.`

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import type { PropertyIndex } from '../property-index.js'
 import { resolveList } from '../resolved-values.js'
-import { createFileReader, type FileSource } from './files.js'
+import { createConfigFileReader, type FileSource } from './files.js'
 import { type ConfigurationLocation, resolveLocations } from './locations.js'
 import { matchesProfiles } from './profiles.js'
 import type { ConfigurationSource } from './source.js'
@@ -32,7 +32,7 @@ export function readDocuments(
   const seen = new Set<string>()
 
   const read = (locations: readonly ConfigurationLocation[]): void => {
-    const reader = createFileReader(locations, baseName, cwd, index)
+    const reader = createConfigFileReader(locations, baseName, cwd, index)
     const found = [...reader.base(), ...(profiles ?? []).flatMap(profile => reader.forProfile(profile))]
     for (const document of found.filter(({ profiles: condition }) => matchesProfiles(condition, profiles))) {
       seen.add(document.path)

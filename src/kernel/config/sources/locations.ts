@@ -73,7 +73,7 @@ export function resolveLocations(
 }
 
 /** Returns the profile-specific variant of a file: `x.properties` becomes `x-prod.properties`. */
-export function profileVariant(file: string, profile: string): string {
+export function profileFilePath(file: string, profile: string): string {
   const extension = extname(file)
   return join(dirname(file), `${basename(file, extension)}-${profile}${extension}`)
 }

@@ -1,4 +1,4 @@
-import { normalizeEnvironmentName } from '../key.js'
+import { normalizeEnvVarName } from '../key.js'
 import type { PropertyIndex } from '../property-index.js'
 import { resolveList, resolveValues, toList } from '../resolved-values.js'
 import type { ConfigurationSource } from './source.js'
@@ -22,7 +22,7 @@ export function activeProfiles(
     if (profiles.has(profile)) return
     profiles.add(profile)
     const group = groups.find(
-      ({ match }) => normalizeEnvironmentName(match.mapKey!) === normalizeEnvironmentName(profile)
+      ({ match }) => normalizeEnvVarName(match.mapKey!) === normalizeEnvVarName(profile)
     )
     for (const member of toList(group?.value ?? [])) activate(member)
   }

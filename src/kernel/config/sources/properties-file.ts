@@ -1,9 +1,9 @@
 import { type Comment, type Pair, parseLines } from 'dot-properties'
-import { createDocument, type FileDocument } from './document.js'
+import { type ConfigDocument, createDocument } from './document.js'
 import type { RawEntry } from './source.js'
 
 /** Parses a Java properties file. A `#---` or `!---` line starts a new document, which can have its own profile condition. */
-export function parseProperties(text: string, label: string): FileDocument[] {
+export function parseProperties(text: string, label: string): ConfigDocument[] {
   const source = text.replace(/\r\n?/g, '\n')
   let entries: RawEntry[] = []
   const documents = [entries]

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
 import type { Document, LineCounter } from 'yaml'
 import { ConfigurationError } from '../configuration-error.js'
-import { createDocument, type FileDocument } from './document.js'
+import { type ConfigDocument, createDocument } from './document.js'
 import { flattenTree } from './tree.js'
 
 /** Loads the YAML library lazily, because loading it takes longer than reading all other sources, and YAML files are rare. */
@@ -9,7 +9,7 @@ function loadYaml(): typeof import('yaml') {
   return createRequire(import.meta.url)('yaml')
 }
 
-export function parseYaml(text: string, label: string): FileDocument[] {
+export function parseYaml(text: string, label: string): ConfigDocument[] {
   const yaml = loadYaml()
   const lines = new yaml.LineCounter()
   // The failsafe schema keeps every scalar a string, so that a token such as 123e4 does not become a number.
@@ -22,7 +22,7 @@ export function parseYaml(text: string, label: string): FileDocument[] {
   return (Array.isArray(documents) ? documents : []).map(document => readDocument(document, lines, label))
 }
 
-function readDocument(document: Document, lines: LineCounter, label: string): FileDocument {
+function readDocument(document: Document, lines: LineCounter, label: string): ConfigDocument {
   const error = document.errors[0]
   if (error !== undefined) {
     const { line, col } = lines.linePos(error.pos[0])

@@ -1,5 +1,5 @@
 import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
-import { crc32OfEight } from './short-crc32.js'
+import { crc32Of8Bytes } from './short-crc32.js'
 
 const CHAIN_SEED = 0x6c796500
 
@@ -20,7 +20,7 @@ export class RunningChecksum {
   }
 
   add(bytes: Uint8Array, offset: number): void {
-    this.#crc = crc32OfEight(this.#crc, bytes, offset)
+    this.#crc = crc32Of8Bytes(this.#crc, bytes, offset)
   }
 
   /** The unsigned checksum of all fields added since the last reset. More fields can be added afterwards. */

@@ -1,6 +1,6 @@
 import type { TransactionRecord } from '../types.js'
 import { readU32 } from './event-frames.js'
-import { crc32OfEight, crc32OfFour } from './short-crc32.js'
+import { crc32Of4Bytes, crc32Of8Bytes } from './short-crc32.js'
 
 /**
  * Size of the header that precedes a record's frames: `u8 kind, u8 format, u48 storedAtMs, u32 record length, u32 count, u64 firstToken,
@@ -83,8 +83,8 @@ export function unsupportedFormat(bytes: Buffer, offset: number): number | undef
 
 function headerCrc(bytes: Uint8Array, offset: number): number {
   let crc = HEADER_CRC_SEED
-  for (let at = offset; at < offset + RECORD_CHECKSUMS_OFFSET; at += 8) crc = crc32OfEight(crc, bytes, at)
-  return crc32OfFour(crc, bytes, offset + RECORD_CHECKSUMS_OFFSET) >>> 0
+  for (let at = offset; at < offset + RECORD_CHECKSUMS_OFFSET; at += 8) crc = crc32Of8Bytes(crc, bytes, at)
+  return crc32Of4Bytes(crc, bytes, offset + RECORD_CHECKSUMS_OFFSET) >>> 0
 }
 
 function setU64(view: DataView, offset: number, value: number): void {

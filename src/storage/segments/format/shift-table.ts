@@ -15,8 +15,8 @@ const CRC_SEED = 0x53686674
 const PAGE_BYTES = SHIFTS_PER_PAGE * SHIFT_BYTES + CRC_BYTES
 
 /** Selects one of the two positions in a shift, by its byte offset. */
-export const ShiftSide = { original: 0, current: 4 } as const
-export type ShiftSide = (typeof ShiftSide)[keyof typeof ShiftSide]
+export const PositionKind = { original: 0, current: 4 } as const
+export type PositionKind = (typeof PositionKind)[keyof typeof PositionKind]
 
 /** The byte range of one section of the shift table, including its checksum. */
 export interface SectionRange {
@@ -71,7 +71,7 @@ export function decodeShifts(table: Buffer, verify = verifySection): Buffer | un
 }
 
 /** Returns the index of the last shift that starts at or before the position. */
-export function findShift(shifts: Buffer, position: number, side: ShiftSide): number {
+export function findShift(shifts: Buffer, position: number, side: PositionKind): number {
   let low = 0
   let high = shifts.length / SHIFT_BYTES
   while (low + 1 < high) {
@@ -83,10 +83,10 @@ export function findShift(shifts: Buffer, position: number, side: ShiftSide): nu
 }
 
 /** Translates between original and current positions. `from` says which kind `position` is. Without shifts, the two are equal. */
-export function translatePosition(shifts: Buffer | undefined, position: number, from: ShiftSide): number {
+export function translatePosition(shifts: Buffer | undefined, position: number, from: PositionKind): number {
   if (shifts === undefined) return position
   const at = findShift(shifts, position, from) * SHIFT_BYTES
-  return position - readU32(shifts, at + from) + readU32(shifts, at + ShiftSide.current - from)
+  return position - readU32(shifts, at + from) + readU32(shifts, at + PositionKind.current - from)
 }
 
 export class ShiftTableWriter {
@@ -101,18 +101,20 @@ export class ShiftTableWriter {
     this.#distance = current - original
     const at = (this.#shifts++ % SHIFTS_PER_PAGE) * SHIFT_BYTES
     if (at === 0) this.#pages.push(Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES))
-    this.#pages.at(-1)!.writeUInt32BE(original, at + ShiftSide.original)
-    this.#pages.at(-1)!.writeUInt32BE(current, at + ShiftSide.current)
+    this.#pages.at(-1)!.writeUInt32BE(original, at + PositionKind.original)
+    this.#pages.at(-1)!.writeUInt32BE(current, at + PositionKind.current)
   }
 
   /** Adds the shifts for bytes `from` to `to` of another file. In the new file, those bytes start at `position`. */
   addSlice(shifts: Buffer, from: number, to: number, position: number): void {
     const original =
-      position - this.#distance - (shifts.length > 0 ? translatePosition(shifts, from, ShiftSide.current) : 0)
+      position -
+      this.#distance -
+      (shifts.length > 0 ? translatePosition(shifts, from, PositionKind.current) : 0)
     for (let at = 0; at < shifts.length; at += SHIFT_BYTES) {
-      const current = readU32(shifts, at + ShiftSide.current)
+      const current = readU32(shifts, at + PositionKind.current)
       if (current > from && current <= to)
-        this.add(original + readU32(shifts, at + ShiftSide.original), position + current - from)
+        this.add(original + readU32(shifts, at + PositionKind.original), position + current - from)
     }
   }
 

@@ -5,7 +5,7 @@
 const TABLES = makeTables()
 
 /** Updates a CRC-32 with the eight bytes at `offset`. */
-export function crc32OfEight(crc: number, bytes: Uint8Array, offset: number): number {
+export function crc32Of8Bytes(crc: number, bytes: Uint8Array, offset: number): number {
   const state = ~crc
   return ~(
     TABLES[1792 + ((state ^ bytes[offset]!) & 0xff)]! ^
@@ -20,7 +20,7 @@ export function crc32OfEight(crc: number, bytes: Uint8Array, offset: number): nu
 }
 
 /** Updates a CRC-32 with the four bytes at `offset`. */
-export function crc32OfFour(crc: number, bytes: Uint8Array, offset: number): number {
+export function crc32Of4Bytes(crc: number, bytes: Uint8Array, offset: number): number {
   const state = ~crc
   return ~(
     TABLES[768 + ((state ^ bytes[offset]!) & 0xff)]! ^

@@ -8,7 +8,7 @@ import {
   RecordHeaderEncoder
 } from '../format/record-header.js'
 import { encodeFooter } from '../format/segment-footer.js'
-import { ShiftSide, ShiftTableWriter, translatePosition } from '../format/shift-table.js'
+import { PositionKind, ShiftTableWriter, translatePosition } from '../format/shift-table.js'
 import type { BlockReader } from '../read/block-reader.js'
 import { requireRecordHeader } from '../read/segment-block.js'
 import { ShiftReader } from '../read/shift-reader.js'
@@ -137,7 +137,7 @@ export class SegmentRewriter {
       }
       current += FRAME_HEADER_BYTES + (event?.length ?? length)
       this.#shifts.add(
-        translatePosition(this.#oldShifts, position + RECORD_HEADER_BYTES + end, ShiftSide.current),
+        translatePosition(this.#oldShifts, position + RECORD_HEADER_BYTES + end, PositionKind.current),
         current
       )
       offset = end

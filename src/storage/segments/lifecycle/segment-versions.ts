@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { replaceEventFile } from '../../event-file-guard.js'
 import { writeStub } from '../format/segment-stub.js'
-import type { EventSource } from '../read/event-cursor.js'
+import type { SegmentReadDeps } from '../read/event-cursor.js'
 import { scanSealedSegment } from '../read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from '../repair/segment-repair.js'
@@ -17,7 +17,7 @@ import { type RewriteOptions, SegmentRewriter } from './segment-rewriter.js'
 export class SegmentVersions {
   constructor(
     private readonly options: SegmentFilesOptions,
-    private readonly source: EventSource,
+    private readonly source: SegmentReadDeps,
     private readonly onCorruptReplaced: () => void
   ) {}
 

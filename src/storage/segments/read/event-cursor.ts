@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { BlockIndex } from '../format/block-index.js'
-import { ShiftSide } from '../format/shift-table.js'
+import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
 import type { SegmentList } from '../segment-list.js'
 import type { Corruption, EventOverlay, EventRun } from '../types.js'
@@ -11,7 +11,7 @@ import type { SegmentBlock } from './segment-block.js'
 import { ShiftReader } from './shift-reader.js'
 
 /** The components from which a cursor reads. */
-export interface EventSource {
+export interface SegmentReadDeps {
   readonly segments: SegmentList
   readonly tail: EventTail
   readonly blocks: BlockReader
@@ -36,7 +36,7 @@ export class EventCursor {
   #sequentialAt = -1
 
   constructor(
-    private readonly source: EventSource,
+    private readonly source: SegmentReadDeps,
     fromToken: number
   ) {
     this.#position = { token: Math.max(fromToken, source.segments.firstToken), record: -1, offset: 0 }
@@ -126,7 +126,7 @@ export class EventCursor {
       const current: number[] = []
       const run = block.run(this.#position.token, countMax, bytesMax, positions && current)
       positions?.push(
-        ...(await new ShiftReader(this.source.blocks, segment).translate(current, ShiftSide.current))
+        ...(await new ShiftReader(this.source.blocks, segment).translate(current, PositionKind.current))
       )
       return this.#advancePast(run)
     } catch (error) {

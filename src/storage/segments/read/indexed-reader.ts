@@ -1,9 +1,9 @@
 import { BLOCK_BYTES } from '../format/block-index.js'
-import { ShiftSide } from '../format/shift-table.js'
+import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import { EventDeletedError } from '../segment-list.js'
-import { EventCursor, type EventSource } from './event-cursor.js'
+import { EventCursor, type SegmentReadDeps } from './event-cursor.js'
 import { PointReader } from './point-reader.js'
 import { ShiftReader } from './shift-reader.js'
 
@@ -11,7 +11,7 @@ import { ShiftReader } from './shift-reader.js'
 export class IndexedReader {
   readonly #points: PointReader
 
-  constructor(private readonly source: EventSource) {
+  constructor(private readonly source: SegmentReadDeps) {
     this.#points = new PointReader(source.blocks, source.tail)
   }
 
@@ -47,7 +47,7 @@ export class IndexedReader {
   }
 
   #current(segment: Segment, positions: readonly number[]): Promise<readonly number[]> {
-    return new ShiftReader(this.source.blocks, segment).translate(positions, ShiftSide.original)
+    return new ShiftReader(this.source.blocks, segment).translate(positions, PositionKind.original)
   }
 
   /** Reads whole blocks, because corrections are keyed by token and only a cursor can map a position to its token. */

@@ -1,5 +1,5 @@
 import { decodeTrailer, TRAILER_BYTES } from '../format/segment-footer.js'
-import { ShiftSide, translatePosition } from '../format/shift-table.js'
+import { PositionKind, translatePosition } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import type { TransactionVisitor } from '../types.js'
@@ -22,7 +22,7 @@ export async function scanSealedSegment(
   const shifts = await new ShiftReader(blocks, segment).all()
   let extent = { firstToken, position: 0 }
   const found = await scanRecords({ path, firstToken, length, read }, (record, current) => {
-    const position = translatePosition(shifts, current, ShiftSide.current)
+    const position = translatePosition(shifts, current, PositionKind.current)
     if (position - extent.position >= segment.extentBytes)
       extent = { firstToken: record.firstToken, position }
     const at = { segment: firstToken, extent: extent.firstToken, position }
@@ -30,7 +30,7 @@ export async function scanSealedSegment(
       record,
       shifts === undefined
         ? at
-        : { ...at, positionOf: offset => translatePosition(shifts, current + offset, ShiftSide.current) }
+        : { ...at, positionOf: offset => translatePosition(shifts, current + offset, PositionKind.current) }
     )
   })
   const tail = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, segment.fileLength))

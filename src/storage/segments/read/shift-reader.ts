@@ -1,9 +1,9 @@
 import {
   decodeShifts,
   findShift,
+  type PositionKind,
   type SectionRange,
   SHIFT_COUNT_RANGE,
-  type ShiftSide,
   shiftDirectoryRange,
   shiftPageRange,
   translatePosition,
@@ -24,7 +24,7 @@ export class ShiftReader {
   ) {}
 
   /** Translates positions between their original and current values. Loads only the pages that it needs, through the cache. */
-  async translate(positions: readonly number[], from: ShiftSide): Promise<readonly number[]> {
+  async translate(positions: readonly number[], from: PositionKind): Promise<readonly number[]> {
     if (this.segment.version === 0) return positions
     const shifts = (await this.#read(CacheItem.count, SHIFT_COUNT_RANGE)).readUInt32BE()
     const directory = await this.#read(CacheItem.directory, shiftDirectoryRange(shifts))

@@ -14,13 +14,13 @@ import { TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
 import type { ReadCache } from '../read/read-cache.js'
 import { scanRecords } from '../read/record-scan.js'
-import { FOREIGN_FILE, readUnverified, wholeFileCorruption } from '../repair/corruption-scan.js'
+import { FOREIGN_FILE_REASON, readUnverified, wholeFileCorruption } from '../repair/corruption-scan.js'
 import { parseSegmentFileName, Segment, segmentPath, TEMPORARY_FILES } from '../segment.js'
 import { corruptSegmentError, isMediumError, UnreadableSegmentError } from '../segment-errors.js'
 import { decodeTrailerSummary } from '../segment-summary.js'
 import type {
   ManifestEntry,
-  QuarantineFile,
+  QuarantineFileFn,
   SegmentCheckpoint,
   SegmentDirectory,
   SegmentSummary,
@@ -40,7 +40,7 @@ export interface SegmentFilesOptions extends SegmentDirectory {
    * no entry, recovery trusts the file's footer.
    */
   readonly manifest?: readonly ManifestEntry[]
-  readonly quarantineFile?: QuarantineFile
+  readonly quarantineFile?: QuarantineFileFn
 }
 
 const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
@@ -169,7 +169,7 @@ export class SegmentRecovery {
     segment.corruption =
       summary === undefined
         ? wholeFileCorruption(expected, 'unproven', size === 0 ? 'the file is missing or empty' : NO_FOOTER)
-        : wholeFileCorruption(expected, 'foreign', FOREIGN_FILE)
+        : wholeFileCorruption(expected, 'foreign', FOREIGN_FILE_REASON)
     return segment
   }
 

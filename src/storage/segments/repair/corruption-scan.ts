@@ -5,12 +5,12 @@ import { TRAILER_BYTES } from '../format/segment-footer.js'
 import { isMediumError } from '../segment-errors.js'
 import { decodeTrailerSummary, isFooterOf, isSameSegment } from '../segment-summary.js'
 import type { Corruption, CorruptRegion, SegmentSummary } from '../types.js'
-import { ByteWindow, isIntactRecord, mergeFrames, type ReadBytes, walkRecords } from './record-walk.js'
+import { isIntactRecord, mergeFrames, ReadAheadBuffer, type ReadBytes, walkRecords } from './record-walk.js'
 
 /** The `Corruption.reason` for a segment whose file does not exist. */
-export const MISSING_FILE = 'the file is missing'
+export const MISSING_FILE_REASON = 'the file is missing'
 /** The `Corruption.reason` for an intact file that is not the expected segment. */
-export const FOREIGN_FILE = 'the file is an older version, or belongs to another segment'
+export const FOREIGN_FILE_REASON = 'the file is an older version, or belongs to another segment'
 
 /** A large read is throttled in steps of this size. This keeps each delay short, because closing the segments has to wait for it. */
 const THROTTLE_BYTES = 64 * 1024
@@ -29,7 +29,7 @@ export async function findCorruption(
   throttle?: BeforeReadHook
 ): Promise<Corruption | undefined> {
   const file = await openIfExists(fs, path)
-  if (file === undefined) return wholeFileCorruption(expected, 'unproven', MISSING_FILE)
+  if (file === undefined) return wholeFileCorruption(expected, 'unproven', MISSING_FILE_REASON)
   const read: ReadBytes = async (position, length) => {
     for (let left = Math.min(length, expected.fileLength); left > 0; left -= THROTTLE_BYTES)
       await throttle?.(Math.min(left, THROTTLE_BYTES))
@@ -68,12 +68,12 @@ async function inspect(read: ReadBytes, size: number, expected: SegmentSummary) 
   const inTrailer = isSealed
     ? decodeTrailerSummary(await read(Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES), size)
     : undefined
-  const { regions, recordsCrc } = await findCorruptRegions(new ByteWindow(read), expected)
+  const { regions, recordsCrc } = await findCorruptRegions(new ReadAheadBuffer(read), expected)
   if (
     (recordsCrc ?? expected.recordsCrc) !== expected.recordsCrc ||
     (inTrailer && !isSameSegment(inTrailer, expected))
   )
-    return wholeFileCorruption(expected, 'foreign', FOREIGN_FILE)
+    return wholeFileCorruption(expected, 'foreign', FOREIGN_FILE_REASON)
   const hasFooter =
     !isSealed ||
     (size === fileLength && isFooterOf(await read(dataLength, fileLength - dataLength), expected))
@@ -92,7 +92,10 @@ async function inspect(read: ReadBytes, size: number, expected: SegmentSummary) 
 }
 
 /** Returns the corrupt regions of a file. `recordsCrc` is undefined unless all record headers are valid. */
-async function findCorruptRegions(window: ByteWindow, { segment, nextToken, dataLength }: SegmentSummary) {
+async function findCorruptRegions(
+  window: ReadAheadBuffer,
+  { segment, nextToken, dataLength }: SegmentSummary
+) {
   const regions: CorruptRegion[] = []
   const add = (region: CorruptRegion) => {
     const last = regions.at(-1)

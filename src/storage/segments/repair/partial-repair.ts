@@ -2,7 +2,13 @@ import { type FileSystem, openIfExists } from '../../file-system.js'
 import { RECORD_HEADER_BYTES, type RecordHeader } from '../format/record-header.js'
 import type { Corruption, RecordSource, SegmentSummary } from '../types.js'
 import { readUnverified } from './corruption-scan.js'
-import { ByteWindow, decodeHeaderForToken, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
+import {
+  decodeHeaderForToken,
+  isIntactRecord,
+  mergeFrames,
+  ReadAheadBuffer,
+  walkRecords
+} from './record-walk.js'
 import { readFromCandidate } from './segment-assembler.js'
 
 export interface PartialRepairOptions {
@@ -25,7 +31,7 @@ export async function repairRecords(fs: FileSystem, options: PartialRepairOption
   const file = corruption.regions.length > 0 ? await openIfExists(fs, path) : undefined
   if (file === undefined) return
   try {
-    const window = new ByteWindow((position, length) => readUnverified(file, position, length))
+    const window = new ReadAheadBuffer((position, length) => readUnverified(file, position, length))
     const from = { position: 0, token: expected.segment }
     const to = { position: expected.dataLength, token: expected.nextToken }
     for await (const { start, end, header } of walkRecords(window, from, to)) {

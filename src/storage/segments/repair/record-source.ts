@@ -6,7 +6,13 @@ import { decodeShifts, ShiftTableWriter, verifyOrCorrectSection } from '../forma
 import { parseSegmentFileName, type Segment } from '../segment.js'
 import type { RecordSource, SegmentSummary, TokenRange } from '../types.js'
 import { readUnverified } from './corruption-scan.js'
-import { ByteWindow, isIntactRecord, mergeFrames, type RecordBoundary, walkRecords } from './record-walk.js'
+import {
+  isIntactRecord,
+  mergeFrames,
+  ReadAheadBuffer,
+  type RecordBoundary,
+  walkRecords
+} from './record-walk.js'
 
 type SegmentFileInfo = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
@@ -42,7 +48,7 @@ export class RecordFile {
     const { dataLength, nextToken } = this.info
     const from = this.#boundaries.findLast(boundary => boundary.token <= token)!
     if (from.token === token) return from.position
-    const window = new ByteWindow((position, length) => this.read(position, length))
+    const window = new ReadAheadBuffer((position, length) => this.read(position, length))
     for await (const { end } of walkRecords(window, from, { position: dataLength, token: nextToken })) {
       if (end.position - this.#boundaries.at(-1)!.position >= BOUNDARY_DISTANCE_BYTES)
         this.#boundaries.push(end)
@@ -125,7 +131,7 @@ export async function* readIntactEvents(
   for (let token = from, before = -1; before < token && token < to; ) {
     const first = token
     before = token
-    const window = new ByteWindow((offset, length) => source.records(first, offset, length))
+    const window = new ReadAheadBuffer((offset, length) => source.records(first, offset, length))
     for await (const { start, end, header } of walkRecords(window, { position: 0, token }, limit)) {
       if (header === undefined) continue
       token = end.token

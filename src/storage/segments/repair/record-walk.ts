@@ -38,7 +38,7 @@ export interface CorruptFrames {
 const WINDOW_BYTES = 64 * 1024
 
 /** A read buffer that serves many small, mostly ascending reads from a few large ones. */
-export class ByteWindow {
+export class ReadAheadBuffer {
   #position = 0
   #bytes: Buffer = Buffer.alloc(0)
 
@@ -55,7 +55,7 @@ export class ByteWindow {
 
 /** Yields spans that cover the whole range from `from` to `to`. Verifies record headers but not events. */
 export async function* walkRecords(
-  window: ByteWindow,
+  window: ReadAheadBuffer,
   from: RecordBoundary,
   to: RecordBoundary
 ): AsyncGenerator<RecordSpan> {
@@ -161,7 +161,7 @@ function nextIntactFrame(copies: readonly Buffer[], offset: number, framesLeft: 
 }
 
 async function nextBoundary(
-  window: ByteWindow,
+  window: ReadAheadBuffer,
   after: RecordBoundary,
   to: RecordBoundary
 ): Promise<RecordBoundary> {

@@ -9,14 +9,14 @@ import {
   RecordHeaderEncoder
 } from '../format/record-header.js'
 import { encodeFooter } from '../format/segment-footer.js'
-import { decodeShifts, ShiftSide, ShiftTableWriter, translatePosition } from '../format/shift-table.js'
+import { decodeShifts, PositionKind, ShiftTableWriter, translatePosition } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
-import { type LostFrames, RECORDS_BYTES_MAX, type RecordSource, type SegmentSummary } from '../types.js'
+import { type LostFrames, RECORD_READ_BYTES_MAX, type RecordSource, type SegmentSummary } from '../types.js'
 import {
-  ByteWindow,
   decodeHeaderForToken,
   isIntactRecord,
   mergeFrames,
+  ReadAheadBuffer,
   type RecordBoundary,
   repairFromOtherVersion,
   walkRecords
@@ -116,7 +116,7 @@ export class SegmentAssembler {
     const candidates: Candidate[] = []
     const otherVersions: Buffer[] = []
     for (const source of this.options.sources) {
-      const first = await source.records(token, 0, RECORDS_BYTES_MAX)
+      const first = await source.records(token, 0, RECORD_READ_BYTES_MAX)
       if (first.length === 0) continue
       const bytes = await readFromCandidate(
         { source, bytes: first },
@@ -198,7 +198,7 @@ export class SegmentAssembler {
     this.#originalHeaders = undefined
     let to = { position: expected.dataLength - position, token: expected.nextToken }
     for (const { source } of candidates) {
-      const window = new ByteWindow((offset, length) => source.records(token, offset, length))
+      const window = new ReadAheadBuffer((offset, length) => source.records(token, offset, length))
       const span = await walkRecords(window, { position: 0, token }, to).next()
       if (!span.done) to = span.value.end
     }
@@ -252,7 +252,7 @@ export class SegmentAssembler {
     for (let before = -1; before < token && token < to; ) {
       before = token
       for (const source of this.options.sources) {
-        let bytes = await source.records(token, 0, RECORDS_BYTES_MAX)
+        let bytes = await source.records(token, 0, RECORD_READ_BYTES_MAX)
         for (
           let header = decodeHeaderForToken(bytes, token);
           header && token < to;
@@ -273,7 +273,7 @@ export class SegmentAssembler {
     if (fill === undefined) throw noIntactCopyError(lost.firstToken)
     this.#lostEvents += lost.count
     const currentPositionOf = (original: number) =>
-      translatePosition(this.#shifts, original, ShiftSide.original)
+      translatePosition(this.#shifts, original, PositionKind.original)
     return fill({ ...lost, storedAtMs, currentPositionOf })
   }
 }
@@ -286,7 +286,7 @@ export async function readFromCandidate(
 ): Promise<Buffer> {
   const chunks = [bytes]
   for (let offset = bytes.length; offset < length; offset += chunks.at(-1)!.length) {
-    chunks.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))
+    chunks.push(await source.records(token, offset, Math.min(RECORD_READ_BYTES_MAX, length - offset)))
     if (chunks.at(-1)!.length === 0) break
   }
   return chunks.length === 1 ? bytes : Buffer.concat(chunks)

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
-import { InFlight } from '../../../kernel/index.js'
+import { InFlightTracker } from '../../../kernel/index.js'
 import { openIfExists } from '../../file-system.js'
 import { StorageCorruptionError, StorageIoError } from '../../storage-errors.js'
 import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
 import type { SegmentRetention } from '../lifecycle/segment-retention.js'
 import type { SegmentVersions } from '../lifecycle/segment-versions.js'
-import type { EventSource } from '../read/event-cursor.js'
+import type { SegmentReadDeps } from '../read/event-cursor.js'
 import type { SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from '../segment.js'
 import { UnreadableSegmentError } from '../segment-errors.js'
@@ -17,7 +17,7 @@ import { LocalRecordSource, RecordFile } from './record-source.js'
 import type { ExpectedSegment } from './segment-assembler.js'
 import { patchFile, rebuildSegment } from './segment-repair.js'
 
-interface Dependencies extends Pick<EventSource, 'segments' | 'blocks'> {
+interface Dependencies extends Pick<SegmentReadDeps, 'segments' | 'blocks'> {
   readonly retention: SegmentRetention
   readonly versions: SegmentVersions
   readonly flush: () => Promise<void>
@@ -35,7 +35,7 @@ export class SegmentIntegrity {
   /** Running checks that were triggered by failed reads. */
   readonly #checks = new Map<Segment, Promise<void>>()
   readonly #corrupt: Set<Segment>
-  readonly #running = new InFlight()
+  readonly #running = new InFlightTracker()
 
   constructor(
     private readonly options: SegmentFilesOptions,

@@ -4,7 +4,7 @@ import type { FileSystem } from '../../file-system.js'
 import { readFirstTransactionId } from '../recovery/segment-identity.js'
 import { REPAIR_FILE, Segment } from '../segment.js'
 import { createExactReader, summarizeSegment, verifySegment } from '../segment-summary.js'
-import type { QuarantineFile, SegmentSummary } from '../types.js'
+import type { QuarantineFileFn, SegmentSummary } from '../types.js'
 import { readUnverified } from './corruption-scan.js'
 import { type AssemblyOptions, ForeignRecordsError, SegmentAssembler } from './segment-assembler.js'
 
@@ -71,7 +71,7 @@ export async function patchFile(
 
 interface Disk {
   readonly fs: FileSystem
-  readonly quarantineFile?: QuarantineFile
+  readonly quarantineFile?: QuarantineFileFn
 }
 
 /**

@@ -11,7 +11,7 @@ const WRITE_NOW_BYTES_MAX = 64 * 1024
  * A background fsync starts after this many bytes, like RocksDB's `bytes_per_sync`. If a checkpoint had to fsync everything at once, it
  * would delay the journal's fsyncs.
  */
-export const SYNC_AHEAD_BYTES = 8 * 1024 * 1024
+export const BYTES_PER_SYNC = 8 * 1024 * 1024
 /** If a write's average buffer size is below this, the buffers are concatenated. That is cheaper than passing each one to the kernel. */
 const GATHER_BYTES_MIN = 4096
 
@@ -151,7 +151,7 @@ export class SegmentWriter {
 
   /** Ignores failures, because the next flush or fsync reports them. */
   #syncAhead(): void {
-    if (this.#bytesSinceSyncAhead < SYNC_AHEAD_BYTES || this.#syncs > 0) return
+    if (this.#bytesSinceSyncAhead < BYTES_PER_SYNC || this.#syncs > 0) return
     this.#bytesSinceSyncAhead = 0
     this.sync().catch(() => {})
   }

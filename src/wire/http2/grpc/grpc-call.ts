@@ -1,6 +1,6 @@
 import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
-import type { Http2Stream, StreamListener } from '../stream.js'
+import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
 import type { GrpcStatusError } from './grpc-status-error.js'
 import {
@@ -26,7 +26,7 @@ export interface CallOwner {
 const PREFIX = Buffer.alloc(5)
 
 /** One gRPC call on an HTTP/2 stream. */
-export class GrpcCall implements TransportCall, StreamListener, MessageSink {
+export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink {
   readonly #deframer: MessageDeframer
   #listener: CallListener | undefined
   #kind: GrpcMethod['kind'] = 'unary'

@@ -1,4 +1,4 @@
-import { ConnectionError, ErrorCode } from '../protocol.js'
+import { ConnectionError, Http2ErrorCode } from '../protocol.js'
 import { DynamicTable } from './dynamic-table.js'
 import { HeaderField } from './header-field.js'
 import { decodeHuffman } from './huffman.js'
@@ -108,5 +108,5 @@ export class FieldDecoder {
 
 /** A decoding error is a connection error, because the dynamic table may no longer match the client's (RFC 9113 §4.3). */
 function compressionError(what: string): ConnectionError {
-  return new ConnectionError(ErrorCode.COMPRESSION_ERROR, `the header block contains ${what}`)
+  return new ConnectionError(Http2ErrorCode.COMPRESSION_ERROR, `the header block contains ${what}`)
 }

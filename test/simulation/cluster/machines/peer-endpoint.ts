@@ -14,9 +14,9 @@ import {
   OutboundCalls,
   type OutgoingCall,
   type PeerAddress,
+  type PeerConnectivity,
   type PeerHandshake,
   type PeerInfo,
-  type PeerLink,
   type PeerTarget,
   parseFrameHeader,
   RejectedCall,
@@ -48,7 +48,7 @@ interface Peer {
  * A stand-in for the `peers` plugin that behaves as its README describes: it performs handshakes, reconnects, and rejects other clusters.
  * Calls use the real framing. A node's host name is its node name.
  */
-export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
+export class PeerEndpoint implements PeerConnectivity, Transport, NodeCalls {
   readonly problem = undefined
   readonly methods: ServedMethods
   #receiver: TransportReceiver | undefined

@@ -1,6 +1,6 @@
-import { Backups } from '../../../../plugins/backup/backups.js'
+import { BackupService } from '../../../../plugins/backup/backup-service.js'
 import { startFormation } from '../../../../plugins/cluster/formation.js'
-import { Passwords } from '../../../../src/access/index.js'
+import { PasswordHasher } from '../../../../src/access/index.js'
 import {
   Cluster,
   ClusterAccess,
@@ -44,7 +44,7 @@ export class Server {
   readonly cluster: Cluster
   readonly administration: ClusterAdministration
   readonly access: ClusterAccess
-  readonly backups: Backups
+  readonly backups: BackupService
   /** Whether the server has started and is not shutting down. */
   isServing = false
   readonly #journal: Journal
@@ -143,8 +143,8 @@ export class Server {
       exit: (_reason, error) => onFatal(error)
     })
     this.administration = new ClusterAdministration({ cluster: this.cluster, wait: this.#wait })
-    this.access = new ClusterAccess(this.cluster, new Passwords())
-    this.backups = new Backups({
+    this.access = new ClusterAccess(this.cluster, new PasswordHasher())
+    this.backups = new BackupService({
       node: name,
       location: BACKUP_LOCATION,
       directories: NODE_DIRECTORIES,

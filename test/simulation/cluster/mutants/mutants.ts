@@ -34,7 +34,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a deleted context is not erased from the journal and the state store',
     patches: [
       {
-        file: 'src/eventstore/core/removal/residue-eraser',
+        file: 'src/eventstore/core/removal/replica-eraser',
         find: 'task.isReady = true',
         replace: 'this.#tasks.clear()'
       }

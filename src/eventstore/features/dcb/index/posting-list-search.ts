@@ -1,8 +1,8 @@
 import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
-import { type Criteria, type Criterion, matches } from '../../../core/tags/criteria.js'
+import { type Criteria, type Criterion, matchesCriteria } from '../../../core/tags/criteria.js'
 import type { Term } from '../../../core/tags/terms.js'
 import {
-  type Match,
+  type IndexMatch,
   mergeMatches,
   type PostingList,
   type PostingSource,
@@ -14,7 +14,7 @@ const END = Number.POSITIVE_INFINITY
 
 /** Removes the criteria that no event in this memtable or SSTable can match. */
 export function pruneCriteria(source: PostingSource, criteria: Criteria): Criteria {
-  return criteria.filter(criterion => matches([criterion], term => source.mayContain(term)))
+  return criteria.filter(criterion => matchesCriteria([criterion], term => source.mayContain(term)))
 }
 
 /** Searches one memtable or SSTable. */
@@ -25,8 +25,8 @@ export class PostingListSearch {
   ) {}
 
   /** Returns the matches in the range, in token order. `criteria` must not be empty. */
-  async find(criteria: Criteria, range: SearchRange): Promise<readonly Match[]> {
-    let found: readonly Match[] = []
+  async find(criteria: Criteria, range: SearchRange): Promise<readonly IndexMatch[]> {
+    let found: readonly IndexMatch[] = []
     for (const criterion of criteria) {
       const more = await this.#intersect(criterion, { ...range, to: searchedRangeEnd(found, range) })
       found = mergeMatches(found, more, range.limit)
@@ -39,12 +39,12 @@ export class PostingListSearch {
    * Intersects posting lists with a leapfrog join. Each tag is one operand of the join, and the union of the names is another. Each operand
    * in turn advances the candidate token to its next event, until all operands agree. The rarest operand therefore determines the cost.
    */
-  async #intersect({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
+  async #intersect({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<IndexMatch[]> {
     const { source, slicer } = this
     const requirements = tags.map(tag => [new TermCursor(tag)])
     if (names.length > 0) requirements.push(names.map(name => new TermCursor(name)))
     slicer.spend(tags.length + names.length)
-    const found: Match[] = []
+    const found: IndexMatch[] = []
     let candidate = from
     let agreeing = 0
     for (let step = 0; candidate < to && found.length < limit; step++) {

@@ -8,7 +8,7 @@ export interface SearchRange {
 }
 
 /** An event found by a search. If it has neither `location` nor `event`, it must be read by token. */
-export interface Match {
+export interface IndexMatch {
   readonly token: number
   readonly location?: number
   readonly event?: Buffer
@@ -92,12 +92,12 @@ export class EncodedPostingList implements PostingList {
 
 /** Merges two lists sorted by token, without duplicates, and returns the first `limit` matches. */
 export function mergeMatches(
-  first: readonly Match[],
-  second: readonly Match[],
+  first: readonly IndexMatch[],
+  second: readonly IndexMatch[],
   limit: number
-): readonly Match[] {
+): readonly IndexMatch[] {
   if (second.length === 0) return first
-  const merged: Match[] = []
+  const merged: IndexMatch[] = []
   for (let i = 0, j = 0; merged.length < limit && (i < first.length || j < second.length); ) {
     const a = first[i]?.token ?? Number.POSITIVE_INFINITY
     const b = second[j]?.token ?? Number.POSITIVE_INFINITY
@@ -109,6 +109,6 @@ export function mergeMatches(
 }
 
 /** Returns the token before which `found` contains every match. That is `to`, unless the search stopped at `limit`. */
-export function searchedRangeEnd(found: readonly Match[], { to, limit }: SearchRange): number {
+export function searchedRangeEnd(found: readonly IndexMatch[], { to, limit }: SearchRange): number {
   return found.length < limit ? to : found.at(-1)!.token + 1
 }

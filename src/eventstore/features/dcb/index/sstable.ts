@@ -1,4 +1,4 @@
-import { InFlight, reasonOf } from '../../../../kernel/index.js'
+import { InFlightTracker, reasonOf } from '../../../../kernel/index.js'
 import { type BeforeReadHook, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
 import { WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
@@ -50,7 +50,7 @@ export class SSTable implements PostingSource, SSTableRange {
   readonly level: number
   filter!: TermBloomFilter
   readonly #cacheId: number
-  readonly #reads = new InFlight()
+  readonly #reads = new InFlightTracker()
   #root!: SSTableBlock
   #isClosed = false
 

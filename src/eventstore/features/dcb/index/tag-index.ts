@@ -11,7 +11,7 @@ import {
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
-import { type Criteria, matches } from '../../../core/tags/criteria.js'
+import { type Criteria, matchesCriteria } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
 import type { PostingSource } from './posting-list.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
@@ -118,7 +118,7 @@ export class TagIndex {
     return (
       from >= Math.max(active.firstToken, this.staleNamesBefore) &&
       this.#unindexed === 0 &&
-      !matches(criteria, term => active.has(term, from))
+      !matchesCriteria(criteria, term => active.has(term, from))
     )
   }
 

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../../kernel/index.js'
 import { StreamSignal } from '../../../../wire/generated/persistent-streams.js'
 import { encodeMessage, ServerError } from '../../../../wire/index.js'
-import { quote } from '../stream-errors.js'
+import { quoteTruncated } from '../stream-errors.js'
 import { type StreamRecord, withProgress } from '../stream-record.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
 import { EventFeed, type EventFeedDeps } from './event-feed.js'
@@ -58,7 +58,7 @@ export class StreamDelivery {
     if (this.clients >= clientsMax)
       throw new ServerError(
         'AXONIQ-1900',
-        `The persistent stream ${quote(this.id)} may have at most ${clientsMax} clients. Stop a client or raise myelin.streams.clients-max`
+        `The persistent stream ${quoteTruncated(this.id)} may have at most ${clientsMax} clients. Stop a client or raise myelin.streams.clients-max`
       )
     const consumer = new Consumer(this, clientId, sink)
     this.#consumers.add(consumer)

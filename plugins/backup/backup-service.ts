@@ -1,0 +1,164 @@
+import { type Logger, reasonOf } from '../../src/kernel/index.js'
+import { type FileSystem, readFile } from '../../src/storage/index.js'
+import { ServerError } from '../../src/wire/index.js'
+import type { BackupProgress, BackupReport, BackupRequest, BackupStatus } from './backup-status.js'
+import { BackupWriter } from './create/backup-writer.js'
+import type { Backup } from './create/earlier-backups.js'
+import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
+import { type PruneResult, prune } from './create/prune.js'
+import { resolveTargetDirectory } from './create/target-directory.js'
+import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
+import { replaceFile, type ThrottleHook } from './files.js'
+import { readBackupGaps } from './gaps.js'
+import type { NodeDirectories } from './node-directories.js'
+
+export interface BackupServiceOptions extends NodeStateOptions, ThrottleOptions {
+  readonly node: string
+  /** Directory that contains all backups (`axoniq.axonserver.controldb-backup-location`). */
+  readonly location: string
+  readonly directories: NodeDirectories
+  readonly freeBytesMin: number
+  readonly fs: FileSystem
+  readonly log: Logger
+}
+
+/** A backup in progress. */
+export interface BackupRun {
+  readonly progress: BackupProgress
+  /** Rejects with AXONIQ-7000 if the backup fails. Callers need not await it. */
+  readonly done: Promise<BackupReport>
+}
+
+const NOTHING_PRUNED: PruneResult = { removed: [], kept: [], warnings: [] }
+
+/** Creates backups of a running node, one at a time, and records the result of the latest backup. */
+export class BackupService {
+  readonly #stopped = new AbortController()
+  #running: BackupRun | undefined
+  #last: BackupReport | undefined
+  #failed: BackupStatus['failed']
+
+  constructor(private readonly options: BackupServiceOptions) {}
+
+  get status(): BackupStatus {
+    return { running: this.#running?.progress, last: this.#last, failed: this.#failed }
+  }
+
+  /** Loads the report of the last backup. A missing or unreadable report is treated as if there had been no backup. */
+  async open(): Promise<void> {
+    this.#last = await readFile(this.options.fs, this.options.directories.lastBackupFile)
+      .then(parseReport)
+      .catch(() => undefined)
+  }
+
+  /**
+   * Starts a backup. If a backup to the same directory is already running, returns that run instead. Throws a BadRequest if the directory
+   * cannot be used, and AXONIQ-7000 while a backup to another directory is running.
+   */
+  async start(request: BackupRequest): Promise<BackupRun> {
+    const { fs, location, directories } = this.options
+    // Read `#running` before the await. Otherwise a backup that completes during the directory check would be written a second time.
+    const before = this.#running
+    const folder = await resolveTargetDirectory(fs, request.folder, location, directories)
+    const running = before ?? this.#running
+    if (running?.progress.folder === folder) return running
+    if (running !== undefined)
+      throw new ServerError(
+        'AXONIQ-7000',
+        `The node is already writing the backup ${running.progress.folder}: try again when it has finished`
+      )
+    const progress = { folder, writtenBytes: 0, reusedBytes: 0 }
+    this.#running = { progress, done: this.#run(progress, request) }
+    this.#running.done.catch(() => {})
+    return this.#running
+  }
+
+  /** Interrupts the running backup, if any. It can be resumed after the node restarts. */
+  async stop(): Promise<void> {
+    this.#stopped.abort()
+    await this.#running?.done.catch(() => {})
+  }
+
+  async #run(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
+    const { fs, log, directories } = this.options
+    const { folder } = progress
+    try {
+      const report = await this.#create(progress, request)
+      await replaceFile(fs, directories.lastBackupFile, JSON.stringify(report)).catch((error: unknown) =>
+        log.warn({ reason: reasonOf(error) }, 'failed to save the backup report; it will be lost on restart')
+      )
+      this.#last = report
+      this.#failed = undefined
+      const fields = { ...progress, removed: report.removed }
+      if (report.current) log.info(fields, 'backup completed')
+      else log.warn(fields, 'backup was written, but is not current')
+      for (const warning of report.warnings) log.warn({ folder }, warning)
+      return report
+    } catch (error) {
+      const reason = this.#stopped.signal.aborted ? 'The node is shutting down' : reasonOf(error)
+      this.#failed = { folder, reason }
+      log.warn({ folder, reason }, 'backup failed; run the same command again to resume it')
+      throw new ServerError('AXONIQ-7000', `The backup in ${folder} failed: ${reason}`)
+    } finally {
+      this.#running = undefined
+    }
+  }
+
+  async #create(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
+    const { options } = this
+    const { folder } = progress
+    const { storedOnly = false } = request
+    const takenAtMs = options.clock.now()
+    const state = await pinNodeState(options, this.#stopped.signal)
+    const pause = createBackupThrottle(options, this.#stopped.signal)
+    const writer = new BackupWriter({
+      ...options,
+      directory: folder,
+      state,
+      takenAtMs,
+      storedOnly,
+      pause,
+      progress
+    })
+    const manifest = await writer.write().finally(() => state.pinned.close())
+    const { removed, kept, warnings } = await this.#prune({ directory: folder, manifest }, request, pause)
+    const gaps = readBackupGaps(manifest)
+    const current = gaps.length === 0
+    const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
+    return {
+      ...progress,
+      takenAtMs,
+      current,
+      gaps,
+      ...(lastCurrentAtMs !== undefined && { lastCurrentAtMs }),
+      contexts: manifest.contexts.map(({ name, checkpoint }) => ({
+        name,
+        lastToken: checkpoint.segments.nextToken - 1
+      })),
+      removed,
+      kept,
+      warnings: [...manifest.warnings, ...warnings]
+    }
+  }
+
+  /** Removes older backups. Never rejects, because the new backup is complete even if pruning fails. */
+  async #prune(
+    created: Backup,
+    { keep, pruneExpired }: BackupRequest,
+    pause: ThrottleHook
+  ): Promise<PruneResult> {
+    if (keep === undefined) return NOTHING_PRUNED
+    return prune(this.options.fs, created, { keep, pruneExpired }, pause).catch((error: unknown) => ({
+      ...NOTHING_PRUNED,
+      warnings: [`Failed to remove older backups: ${reasonOf(error)}`]
+    }))
+  }
+}
+
+/** Parses a stored report, and fills in the fields that versions up to 0.3.0 did not write. */
+function parseReport(json: Buffer): BackupReport {
+  const stored = JSON.parse(json.toString('utf8')) as Omit<BackupReport, 'kept'>
+  const gaps = readBackupGaps(stored)
+  const current = gaps.length === 0
+  return { kept: [], ...stored, current, gaps, ...(current && { lastCurrentAtMs: stored.takenAtMs }) }
+}

@@ -1,0 +1,53 @@
+import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto'
+import { promisify } from 'node:util'
+import { Mutex } from '../kernel/index.js'
+import { ServerError } from '../wire/index.js'
+
+/** OWASP's recommendation for scrypt with 16 MiB of memory. */
+const COST = { N: 2 ** 14, r: 8, p: 5 }
+const SALT_BYTES = 16
+const KEY_BYTES = 32
+/** Maximum queue length. scrypt shares the thread pool with the journal's fsyncs, so only one hash runs at a time. */
+const WAITING_MAX = 16
+/** Longer passwords are rejected, because hashing them could be abused to exhaust the CPU. */
+const CHARACTERS_MAX = 1024
+
+const deriveKey = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt)
+
+/** Hashes and verifies passwords, one at a time. A hash has the form `scrypt$N$r$p$salt$key`, with salt and key in base64. */
+export class PasswordHasher {
+  readonly #mutex = new Mutex()
+  /** The password of an unknown user is checked against this hash, so that response times do not reveal which names exist. */
+  readonly #dummyHash =
+    `scrypt$${COST.N}$${COST.r}$${COST.p}$${randomBytes(SALT_BYTES).toString('base64')}$${randomBytes(KEY_BYTES).toString('base64')}`
+
+  get waiting(): number {
+    return this.#mutex.pending
+  }
+
+  /** Hashes a password with a random salt. Rejects with AXONIQ-2311 if it is too long, and AXONIQ-1900 if the queue is full. */
+  async hash(password: string): Promise<string> {
+    const salt = randomBytes(SALT_BYTES)
+    const key = await this.#derive(password, salt, COST)
+    return ['scrypt', COST.N, COST.r, COST.p, salt.toString('base64'), key.toString('base64')].join('$')
+  }
+
+  /** Returns whether the password matches the hash. For an unknown user, pass undefined: the check takes just as long, and fails. */
+  async verify(password: string, storedHash: string | undefined): Promise<boolean> {
+    const [, N, r, p, salt = '', key = ''] = (storedHash ?? this.#dummyHash).split('$')
+    const cost = { N: Number(N), r: Number(r), p: Number(p) }
+    const derived = await this.#derive(password, Buffer.from(salt, 'base64'), cost)
+    const expected = Buffer.from(key, 'base64')
+    return (
+      derived.length === expected.length && timingSafeEqual(derived, expected) && storedHash !== undefined
+    )
+  }
+
+  #derive(password: string, salt: Buffer, cost: ScryptOptions): Promise<Buffer> {
+    if (password.length > CHARACTERS_MAX)
+      throw new ServerError('AXONIQ-2311', `The password must be at most ${CHARACTERS_MAX} characters long`)
+    if (this.waiting >= WAITING_MAX)
+      throw new ServerError('AXONIQ-1900', 'Too many password checks are in progress. Try again shortly')
+    return this.#mutex.run(() => deriveKey(password.normalize('NFC'), salt, KEY_BYTES, cost))
+  }
+}

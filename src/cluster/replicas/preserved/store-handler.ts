@@ -1,0 +1,68 @@
+import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
+import {
+  findTransactionStamp,
+  OfflineSegments,
+  readTransactionStamp,
+  StorageCorruptionError
+} from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { ComponentOptions } from '../../metadata/component-options.js'
+import type {
+  PreservedStoreRequest,
+  PreservedStoreResponse,
+  TransactionLookupRequest,
+  TransactionLookupResponse
+} from '../../rpc/protocol.js'
+
+export interface PreservedStoreHandlerOptions extends ComponentOptions {
+  /** Returns whether this node has applied the deletion of the context with this id, and has finished preserving its replica. */
+  readonly hasPreserved: (contextId: number) => boolean
+}
+
+/** Responds to queries about this node's stores. Peers use the responses to decide whether a preserved store can be reused. */
+export class PreservedStoreHandler {
+  constructor(private readonly options: PreservedStoreHandlerOptions) {}
+
+  /** Describes this node's preserved or restored store with this name. Rejects with AXONIQ-2107 while the context is being deleted. */
+  async store({ name, contextId }: PreservedStoreRequest): Promise<PreservedStoreResponse> {
+    const { eventStore, hasPreserved } = this.options
+    const isFromBackup = contextId === BACKUP_CONTEXT_ID
+    if (!isFromBackup && !hasPreserved(contextId))
+      throw new ServerError('AXONIQ-2107', `Context ${name} is still being deleted`)
+    const directory = await (isFromBackup
+      ? eventStore.preserved.findRestored(name)
+      : eventStore.preserved.find(name, false))
+    if (directory === undefined) return {}
+    try {
+      const { contextId, dcb, logEnd } = await eventStore.preserved.manifest(directory)
+      return { store: { contextId, dcb, logEnd } }
+    } catch (error) {
+      if (!(error instanceof StorageCorruptionError)) throw error
+      throw new ServerError('AXONIQ-9000', `${error.message}. Move ${directory} out of the event storage`)
+    }
+  }
+
+  /** Returns the replica's next token. If the replica has the event at `token`, also returns the stamp that identifies its transaction. */
+  async history({ name, group, token }: TransactionLookupRequest): Promise<TransactionLookupResponse> {
+    const { eventStore, sequencer } = this.options
+    await sequencer.readBarrier?.(group)
+    const { segments, options } = eventStore.get(name).state
+    const { firstToken, nextToken } = segments
+    if (token < firstToken || token >= nextToken) return { nextToken }
+    const active = segments.summaries().at(-1)!
+    await segments.flush()
+    const stamp = await findTransactionStamp(token, visit =>
+      token >= active.segment
+        ? new OfflineSegments(options).scan(active, visit)
+        : segments.scan(segments.segmentOf(token).firstToken, visit)
+    ).catch(async (error: unknown) => {
+      // If the record is corrupt, fall back to its header. Failing here could cause a deadlock: the caller could not rejoin, but the repair
+      // or --accept-loss may need the caller to take part.
+      if (!(error instanceof StorageCorruptionError)) throw error
+      const found = await readTransactionStamp(segments.integrity.source, segments.segmentOf(token), token)
+      if (found === undefined) throw error
+      return found
+    })
+    return { nextToken, stamp }
+  }
+}

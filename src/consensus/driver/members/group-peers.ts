@@ -1,0 +1,112 @@
+import { type Index, type MemberId, NONE } from '../../core/index.js'
+import { NotLeaderError } from '../errors.js'
+import type { Replica } from '../group/replica.js'
+import type { HeartbeatReport } from '../messages/extensions.js'
+import type { Timing } from '../timing.js'
+import { memberById } from './membership.js'
+
+export interface GroupPeersDeps {
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader'>
+  /** Current node names by member id. They override the names in the membership, which are stale after a node is renamed. */
+  readonly locatedNodes?: ReadonlyMap<MemberId, string>
+  readonly timing: Timing
+  readonly now: () => number
+}
+
+/** A peer's latest report, with the monotonic time at which it was received. */
+export interface PeerReport extends HeartbeatReport {
+  readonly isQuiescent: boolean
+  readonly lastContactMs: number
+}
+
+/** Maximum size of `#learned`. Larger than any group. */
+const LEARNED_MAX = 64
+
+/** This node's view of the other members of a group: their node names, their health, and which of them is the leader. */
+export class GroupPeers {
+  /** Node names learned from senders that are not in the membership yet. This is how a new member can respond to the leader. */
+  readonly #learned = new Map<MemberId, string>()
+  readonly #reports = new Map<MemberId, PeerReport>()
+
+  constructor(private readonly deps: GroupPeersDeps) {}
+
+  get leaderNode(): string | undefined {
+    const { leader } = this.deps.replica.core.raft
+    return leader === NONE ? undefined : this.nodeOf(leader)
+  }
+
+  /** Returns the error that redirects a caller to the leader. */
+  notLeader(): NotLeaderError {
+    return new NotLeaderError(this.deps.replica.group, this.leaderNode)
+  }
+
+  nodeOf(id: MemberId): string | undefined {
+    const member = memberById(this.deps.replica.membership, id)
+    if (member === undefined) return this.#learned.get(id)
+    return this.deps.locatedNodes?.get(id) ?? member.node
+  }
+
+  idsOn(node: string): MemberId[] {
+    return this.deps.replica.membership.members
+      .filter(({ id }) => this.nodeOf(id) === node)
+      .map(({ id }) => id)
+  }
+
+  learn(id: MemberId, node: string): void {
+    if (memberById(this.deps.replica.membership, id) !== undefined) return
+    this.#learned.set(id, node)
+    if (this.#learned.size <= LEARNED_MAX) return
+    const [oldest] = this.#learned.keys()
+    this.#learned.delete(oldest!)
+  }
+
+  noteReport(
+    id: MemberId,
+    { applied, featureVersionMax, isDiskStalled }: HeartbeatReport,
+    isQuiescent = false
+  ): void {
+    this.#reports.set(id, {
+      applied,
+      featureVersionMax,
+      isDiskStalled,
+      isQuiescent,
+      lastContactMs: this.deps.now()
+    })
+  }
+
+  reportOf(id: MemberId): PeerReport | undefined {
+    return this.#reports.get(id)
+  }
+
+  /** Returns whether the member has responded recently. The core's `recentActive` is not enough, because each quorum check resets it. */
+  isActive(id: MemberId): boolean {
+    if (this.deps.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
+    const { now, timing } = this.deps
+    const lastContactMs = this.#reports.get(id)?.lastContactMs
+    return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
+  }
+
+  /** Returns whether the member can take over as leader. A member with a stalled disk cannot, because it could not store its own vote. */
+  canTakeOver(id: MemberId): boolean {
+    return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
+  }
+
+  /** Returns the index up to which every active member has stored the log, capped at `indexMax`. A follower returns `indexMax`. */
+  storedByActive(indexMax: Index): Index {
+    const { isLeader, core, membership } = this.deps.replica
+    if (!isLeader) return indexMax
+    let stored = indexMax
+    for (const [id, { match }] of core.raft.tracker.progress) {
+      if (id !== membership.self && this.isActive(id)) stored = Math.min(stored, match)
+    }
+    return stored
+  }
+
+  membershipChanged(): void {
+    const { members } = this.deps.replica.membership
+    for (const { id } of members) this.#learned.delete(id)
+    for (const id of this.#reports.keys()) {
+      if (!members.some(member => member.id === id)) this.#reports.delete(id)
+    }
+  }
+}

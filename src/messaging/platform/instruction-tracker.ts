@@ -1,0 +1,148 @@
+import type { Clock, Timer } from '../../kernel/index.js'
+import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
+import { PlatformOutboundInstruction } from '../../wire/generated/control.js'
+import { encodeMessage, isErrorCode, ServerError } from '../../wire/index.js'
+import { supportsInstructionResults } from './client-version.js'
+
+/** The content of an instruction to a client: one member of the `oneof` in `PlatformOutboundInstruction`. */
+export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
+
+/** Encodes a `PlatformOutboundInstruction`. Pass an id if the client is expected to respond. */
+export function encodeInstruction(request: InstructionRequest, instructionId = ''): Buffer {
+  return encodeMessage(PlatformOutboundInstruction, { request, instructionId })
+}
+
+/** The outcome of an instruction. `accepted` means that the client received the instruction, but is too old to report a result. */
+export type InstructionOutcome = 'success' | 'accepted'
+
+/** A platform stream that can receive instructions. */
+export interface InstructionTarget {
+  readonly clientId: string
+  readonly version: string
+  write(message: Buffer): boolean
+}
+
+export interface InstructionOptions {
+  readonly timeoutMs: number
+  readonly scanIntervalMs: number
+  /** Maximum number of outstanding client responses. */
+  readonly awaitedMax: number
+}
+
+interface PendingInstruction {
+  readonly id: string
+  readonly name: string
+  readonly sentAtMs: number
+  readonly waitingFor: Set<InstructionTarget>
+  readonly resolve: (outcome: InstructionOutcome) => void
+  readonly reject: (error: ServerError) => void
+  outcome: InstructionOutcome
+  failure: ServerError | undefined
+}
+
+/**
+ * Sends instructions to clients and tracks their responses. An instruction for several clients has one id, and completes when all of them
+ * have responded.
+ */
+export class InstructionTracker {
+  readonly #pending = new Map<string, PendingInstruction>()
+  readonly #scan: Timer
+  #awaited = 0
+
+  constructor(
+    private readonly options: InstructionOptions,
+    private readonly clock: Clock,
+    private readonly randomId: () => string
+  ) {
+    this.#scan = clock.every(options.scanIntervalMs, () => this.#expire())
+  }
+
+  /** Number of outstanding client responses. */
+  get awaited(): number {
+    return this.#awaited
+  }
+
+  send(targets: readonly InstructionTarget[], request: InstructionRequest): Promise<InstructionOutcome> {
+    if (targets.length === 0) return Promise.resolve('success')
+    if (this.#awaited + targets.length > this.options.awaitedMax) {
+      const message = `Too many instructions are waiting for a client response (${this.#awaited}). Retry later.`
+      return Promise.reject(new ServerError('AXONIQ-1900', message))
+    }
+    return new Promise((resolve, reject) => {
+      const pending: PendingInstruction = {
+        id: this.randomId(),
+        name: request.$case,
+        sentAtMs: this.clock.monotonicMs(),
+        waitingFor: new Set(targets),
+        resolve,
+        reject,
+        outcome: 'success',
+        failure: undefined
+      }
+      this.#pending.set(pending.id, pending)
+      this.#awaited += pending.waitingFor.size
+      const message = encodeInstruction(request, pending.id)
+      for (const target of pending.waitingFor) target.write(message)
+    })
+  }
+
+  result(target: InstructionTarget, { instructionId, success, error }: InstructionResult): void {
+    this.#recordResponse(instructionId, target, success ? 'success' : toServerError(target, error))
+  }
+
+  /**
+   * Processes an ack. An older client's ack completes the instruction. A newer client also sends a result, so its ack matters only if it
+   * reports a failure.
+   */
+  ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
+    if (!success) this.#recordResponse(instructionId, target, toServerError(target, error))
+    else if (!supportsInstructionResults(target.version))
+      this.#recordResponse(instructionId, target, 'accepted')
+  }
+
+  disconnected(target: InstructionTarget): void {
+    for (const pending of [...this.#pending.values()]) {
+      if (!pending.waitingFor.has(target)) continue
+      const message = `${target.clientId} disconnected before it responded to ${pending.name}. Retry when the client has reconnected.`
+      this.#recordResponse(pending.id, target, new ServerError('AXONIQ-6001', message))
+    }
+  }
+
+  stop(): void {
+    this.#scan.cancel()
+  }
+
+  #recordResponse(id: string, target: InstructionTarget, outcome: InstructionOutcome | ServerError): void {
+    const pending = this.#pending.get(id)
+    if (pending?.waitingFor.delete(target) !== true) return
+    this.#awaited--
+    if (outcome instanceof ServerError) pending.failure ??= outcome
+    else if (outcome === 'accepted') pending.outcome = outcome
+    if (pending.waitingFor.size === 0) this.#finish(pending)
+  }
+
+  #finish(pending: PendingInstruction): void {
+    this.#pending.delete(pending.id)
+    if (pending.failure === undefined) pending.resolve(pending.outcome)
+    else pending.reject(pending.failure)
+  }
+
+  #expire(): void {
+    const cutoffMs = this.clock.monotonicMs() - this.options.timeoutMs
+    for (const pending of [...this.#pending.values()]) {
+      if (pending.sentAtMs > cutoffMs) continue
+      const unresponsive = [...pending.waitingFor].map(({ clientId }) => clientId).join(', ')
+      const message = `No response to ${pending.name} from ${unresponsive} within ${this.options.timeoutMs} ms. Check whether the client is overloaded or hung.`
+      pending.failure ??= new ServerError('AXONIQ-11000', message)
+      this.#awaited -= pending.waitingFor.size
+      pending.waitingFor.clear()
+      this.#finish(pending)
+    }
+  }
+}
+
+function toServerError({ clientId }: InstructionTarget, error: InstructionAck['error']): ServerError {
+  const { errorCode = '', message = '' } = error ?? {}
+  const code = isErrorCode(errorCode) ? errorCode : 'AXONIQ-1004'
+  return new ServerError(code, `${clientId} failed to execute the instruction: ${message || errorCode}`)
+}

@@ -1,0 +1,207 @@
+import { retainableSlice } from '../../wire/http2/index.js'
+import {
+  type ErrorCode,
+  type ScannedQuery,
+  scanQueryRequest,
+  scanRequestMetaData,
+  scanResponse
+} from '../../wire/index.js'
+import { BoundedOutput } from '../flow/bounded-output.js'
+import type { OutboundStream } from '../flow/outbound-stream.js'
+import { encodeErrorResponse, limitExceeded, type MessageFailure } from '../handlers/error-response.js'
+import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { LocalCallerQuery, type QueryOwner } from './local-caller-query.js'
+import { noHandlerFailure } from './query-failure.js'
+import type { QueryHandler } from './query-handler.js'
+import type { QueryRegistration } from './query-registration.js'
+import type { QueryRouterState } from './query-router-state.js'
+import type { QueryRoutes } from './query-routes.js'
+import type { QueryTarget } from './query-target.js'
+import type { RunningQuery } from './running-query.js'
+
+/** Dispatches the queries of one context. Queries in progress are tracked by message id. */
+export class QueryDispatcher implements QueryOwner {
+  readonly #queries = new Map<string, RunningQuery>()
+
+  constructor(
+    private readonly context: string,
+    private readonly routes: QueryRoutes,
+    private readonly shared: QueryRouterState,
+    private readonly awaited: Pick<
+      HandlerWaitQueue<LocalCallerQuery>,
+      'canHold' | 'hold' | 'remove' | 'waiting'
+    >
+  ) {}
+
+  /** Routes a query from a local client; see `QueryRouter.query`. */
+  dispatch(request: Buffer, caller: OutboundStream, clientId: string): LocalCallerQuery | undefined {
+    const scanned = scanQueryRequest(request)
+    const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
+    this.shared.admission.checkMessage(this.context, head.clientId, () => scanRequestMetaData(request))
+    this.shared.stats.received(this.context)
+    const registrations = this.#select(head, request)
+    const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
+    const failure = isHandled ? this.#checkAdmission(head, request) : noHandlerFailure(head.query)
+    if (failure !== undefined) {
+      this.#reject(head, caller, failure)
+      return undefined
+    }
+    const { unsentBytesMax, waitMs } = this.shared.options
+    const output = new BoundedOutput(caller, unsentBytesMax)
+    // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the query's lifetime.
+    const query = new LocalCallerQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
+    this.#add(query)
+    if (registrations.length > 0) query.dispatch(registrations)
+    else this.awaited.hold(head.query, query)
+    return query
+  }
+
+  /** Admits a query that another node has sent to local handlers. Returns the failure if the query is rejected. */
+  accept(query: RunningQuery): MessageFailure | undefined {
+    const failure = this.#checkAdmission(query.head, query.request)
+    if (failure === undefined) this.#add(query)
+    return failure
+  }
+
+  get(messageId: string): RunningQuery | undefined {
+    return this.#queries.get(messageId)
+  }
+
+  values(): Iterable<RunningQuery> {
+    return this.#queries.values()
+  }
+
+  /** Passes a handler's `QueryResponse` to its query. */
+  respond(stream: QueryHandler, response: Buffer): void {
+    const { requestIdentifier, isError } = scanResponse(response)
+    const isAccepted = this.#queries.get(requestIdentifier)?.respond(stream, response, isError)
+    if (isAccepted !== true) this.shared.stats.lateResponses++
+  }
+
+  complete(stream: QueryHandler, requestId: string): void {
+    this.#queries.get(requestId)?.complete(stream)
+  }
+
+  /** Reroutes a query whose remote handler went away before receiving it. */
+  returned(handler: QueryHandler, requestId: string): void {
+    const query = this.#queries.get(requestId)
+    if (query instanceof LocalCallerQuery) query.returned(handler)
+  }
+
+  /** Processes an error that another node reports for one of its handlers. If `isRefused` is set, the query ends for all handlers. */
+  fail(handler: QueryHandler, requestId: string, failure: MessageFailure, isRefused: boolean): void {
+    const query = this.#queries.get(requestId)
+    if (!(query instanceof LocalCallerQuery)) return
+    if (isRefused) query.reject(failure)
+    else query.fail(handler, failure)
+  }
+
+  /** Fails the queries that have timed out. A streaming query has no time limit once it has been delivered. */
+  expire(): void {
+    const { timeoutMs } = this.shared.options
+    const cutoffMs = this.now() - timeoutMs
+    for (const query of [...this.#queries.values()]) {
+      if (!query.isStreaming && query.receivedAtMs <= cutoffMs) query.timeOut(timeoutMs)
+      else query.expireWaiting()
+    }
+  }
+
+  terminateAll(error: unknown): void {
+    for (const query of [...this.#queries.values()]) query.terminate(error)
+  }
+
+  now(): number {
+    return this.shared.clock.monotonicMs()
+  }
+
+  randomId(): string {
+    return this.shared.randomId()
+  }
+
+  handlerCompleted(
+    { head }: LocalCallerQuery,
+    { registration, hasFailed }: QueryTarget,
+    durationMs: number
+  ): void {
+    registration.recordDuration(durationMs)
+    const timer = this.shared.stats.timers.record(
+      this.context,
+      head.query,
+      head.clientId,
+      registration.stream.clientId,
+      durationMs
+    )
+    if (hasFailed && timer !== undefined) timer.errors++
+  }
+
+  handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer {
+    this.shared.stats.handlerErrors++
+    const { budget } = this.shared
+    budget.release(query)
+    budget.hold(query, query.request.length)
+    const retained = budget.fits(response.length)
+      ? retainableSlice(response)
+      : encodeErrorResponse(
+          this.randomId(),
+          query.id,
+          limitExceeded(budget.rejectionMessage(query.head.query))
+        )
+    budget.hold(query, retained.length)
+    return retained
+  }
+
+  failed(code: ErrorCode): void {
+    this.shared.stats.failed(code)
+  }
+
+  substitute(
+    { head, request }: LocalCallerQuery,
+    { stream }: QueryRegistration
+  ): QueryRegistration | undefined {
+    return this.routes
+      .select(head.query, request)
+      .find(registration => registration.stream.componentName === stream.componentName)
+  }
+
+  ended(query: RunningQuery): void {
+    this.#queries.delete(query.head.messageIdentifier)
+    this.shared.release(query)
+    if (this.awaited.waiting > 0 && query instanceof LocalCallerQuery) this.awaited.remove(query)
+  }
+
+  /** Tries again to route a query that had no handler. If `isLate` is set, the query has waited too long and fails. */
+  retry(query: LocalCallerQuery, isLate: boolean): void {
+    const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
+    if (registrations.length > 0) query.dispatch(registrations)
+    else if (isLate || !this.awaited.hold(query.head.query, query))
+      query.reject(noHandlerFailure(query.head.query))
+  }
+
+  #select(head: ScannedQuery, request: Buffer): QueryRegistration[] {
+    const registrations = this.routes.select(head.query, request)
+    const { admission } = this.shared
+    if (registrations.length > 0 || !admission.isLeaving) return registrations
+    return admission.isNeeded(head.clientId, () => scanRequestMetaData(request))
+      ? this.routes.retired(head.query)
+      : registrations
+  }
+
+  #add(query: RunningQuery): void {
+    this.#queries.set(query.head.messageIdentifier, query)
+    this.shared.acquire(query, query.request.length)
+  }
+
+  #checkAdmission({ query, messageIdentifier }: ScannedQuery, request: Buffer): MessageFailure | undefined {
+    if (this.#queries.has(messageIdentifier)) {
+      const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
+      return { code: 'AXONIQ-5007', message }
+    }
+    return this.shared.checkLimits(query, request.length, this.context, this.#queries.size)
+  }
+
+  #reject(head: ScannedQuery, caller: OutboundStream, failure: MessageFailure): void {
+    this.failed(failure.code)
+    caller.write(encodeErrorResponse(this.randomId(), head.messageIdentifier, failure))
+    caller.end()
+  }
+}

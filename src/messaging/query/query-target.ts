@@ -1,0 +1,134 @@
+import { CancelInstruction, FlowControlInstruction, INSTRUCTION_PRIORITY } from './handler-instructions.js'
+import type { HandlerTask, QueryHandler, QueuedInstruction } from './query-handler.js'
+import type { QueryRegistration } from './query-registration.js'
+
+/** The operations that a target needs from its query. */
+export interface ParentQuery {
+  readonly id: string
+  readonly priority: number
+  /** Returns true if the deadline for delivering the query has passed. */
+  isExpired(): boolean
+  /** Returns the `QueryProviderInbound` that delivers the query. */
+  toMessage(): Buffer
+  targetExpired(target: QueryTarget): void
+  targetLost(target: QueryTarget, reason: string): void
+  /** Called if the handler went away before it received the query. */
+  targetReturned(target: QueryTarget): void
+  /** Called if the handler's queue is too full to accept a flow control instruction. */
+  targetOverrun(target: QueryTarget): void
+}
+
+type TargetState = 'waiting' | 'delivered' | 'finished'
+
+/** Tracks the progress of one query at one handler. It exists from when the query is queued until the handler completes the query. */
+export class QueryTarget implements QueuedInstruction, HandlerTask {
+  /** Whether the handler has responded with an error. */
+  hasFailed = false
+  #state: TargetState = 'waiting'
+  #isOffering = false
+  #flowControl: FlowControlInstruction
+
+  constructor(
+    readonly registration: QueryRegistration,
+    private readonly query: ParentQuery
+  ) {
+    this.#flowControl = new FlowControlInstruction(registration.stream, query.id)
+  }
+
+  get handler(): QueryHandler {
+    return this.registration.stream
+  }
+
+  get isFinished(): boolean {
+    return this.#state === 'finished'
+  }
+
+  get isWaiting(): boolean {
+    return this.#state === 'waiting'
+  }
+
+  /** Offers the query to the handler's queue. Returns false if the queue is full. */
+  offer(): boolean {
+    const { tasks, queue } = this.registration.stream
+    tasks.add(this)
+    this.#isOffering = true
+    const outcome = queue.offer(this, this.query.priority)
+    this.#isOffering = false
+    if (outcome === 'rejected') {
+      this.finish()
+      return false
+    }
+    this.#sendFlowControl()
+    return true
+  }
+
+  /** Allows the handler to send `permits` more responses. The permits are held back until the query has been sent. */
+  grant(permits: number): void {
+    if (this.#state === 'finished') return
+    this.#flowControl.permits += permits
+    this.#sendFlowControl()
+  }
+
+  /** Marks the target as finished: the query expects nothing more from this handler. */
+  finish(): void {
+    if (this.#state === 'finished') return
+    this.#state = 'finished'
+    const { tasks, queue } = this.registration.stream
+    tasks.delete(this)
+    if (this.#flowControl.isWaiting) queue.remove(this.#flowControl)
+  }
+
+  /** Finishes the target, and either removes the query from the queue or sends a cancellation to the handler. */
+  cancel(): void {
+    if (this.#state === 'finished') return
+    const wasDelivered = this.#state === 'delivered'
+    this.finish()
+    const { stream } = this.registration
+    if (!wasDelivered) stream.queue.remove(this)
+    else if (
+      stream.queue.offer(new CancelInstruction(stream, this.query.id), INSTRUCTION_PRIORITY) === 'rejected'
+    ) {
+      stream.droppedCancellations++
+    }
+  }
+
+  isObsolete(): boolean {
+    if (this.#state === 'finished') return true
+    if (!this.query.isExpired()) return false
+    this.finish()
+    this.query.targetExpired(this)
+    return true
+  }
+
+  toMessage(): Buffer {
+    this.#state = 'delivered'
+    return this.query.toMessage()
+  }
+
+  sent(): void {
+    if (!this.#isOffering) this.#sendFlowControl()
+  }
+
+  returned(): void {
+    if (this.#state === 'finished') return
+    this.finish()
+    this.query.targetReturned(this)
+  }
+
+  handlerLost(reason: string): void {
+    if (this.#state === 'finished') return
+    this.finish()
+    this.query.targetLost(this, reason)
+  }
+
+  #sendFlowControl(): void {
+    const instruction = this.#flowControl
+    if (this.#state !== 'delivered' || instruction.permits === 0 || instruction.isWaiting) return
+    instruction.isWaiting = true
+    const outcome = this.registration.stream.queue.offer(instruction, INSTRUCTION_PRIORITY)
+    if (outcome !== 'rejected') return
+    instruction.isWaiting = false
+    this.cancel()
+    this.query.targetOverrun(this)
+  }
+}

@@ -1,0 +1,65 @@
+import { counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
+import type { GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
+import { MemoryQuota } from '../../wire/grpc/index.js'
+import type { ForwardingOptions, ForwardingState } from './forwarding-state.js'
+import { retryableClientStream } from './retryable-stream.js'
+import { retryableUnary } from './retryable-unary.js'
+import { RouteWatcher } from './route-watcher.js'
+import { routedStream } from './routed-stream.js'
+import { ProxiedStreams } from './stream-proxy.js'
+
+const RETRY_BUFFER_BYTES_MAX = 256 * 1024 * 1024
+
+/**
+ * Lets clients call a service on any node. Each call is routed to the node that serves it, which may be the local node. Calls from peers
+ * use the unwrapped methods, so a call is forwarded at most once.
+ */
+export class CallForwarder implements MetricsSource {
+  readonly #context: ForwardingState
+
+  constructor(options: ForwardingOptions) {
+    this.#context = {
+      ...options,
+      retryBuffer: new MemoryQuota(options.retryBufferBytesMax ?? RETRY_BUFFER_BYTES_MAX),
+      watcher: new RouteWatcher(options.routes),
+      proxied: new ProxiedStreams(),
+      counts: { sent: 0, retried: 0, waiting: 0 }
+    }
+  }
+
+  /** Returns a copy of the service in which every method that declares a route is wrapped for forwarding. */
+  apply({ methods }: GrpcService): GrpcService {
+    return { methods: methods.map(method => this.#routed(method)) }
+  }
+
+  /** Ends the proxied streams during shutdown, so that clients reopen them on other nodes. */
+  drain(): void {
+    this.#context.proxied.stop()
+  }
+
+  *measurements(): Iterable<Measurement> {
+    const { retryBuffer, counts } = this.#context
+    yield counter('myelin.forwarding.calls', 'Calls forwarded to the node that serves them', counts.sent)
+    yield counter(
+      'myelin.forwarding.repeated',
+      'Calls retried after an earlier attempt failed',
+      counts.retried
+    )
+    yield gauge('myelin.forwarding.waiting', 'Calls waiting for a leader', counts.waiting)
+    yield gauge(
+      'myelin.forwarding.kept',
+      'Bytes of requests buffered for retries',
+      retryBuffer.usedBytes,
+      {},
+      'bytes'
+    )
+  }
+
+  #routed(method: GrpcMethod): GrpcMethod {
+    const context = this.#context
+    if (method.place === undefined) return method
+    if (method.kind === 'unary') return retryableUnary(method, method.place, context)
+    if (method.kind === 'clientStream') return retryableClientStream(method, method.place, context)
+    return routedStream(method, method.place, context)
+  }
+}
