@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { ContextDirectories } from '../../src/eventstore/index.js'
 import { type FileSystem, readFile, segmentFileName } from '../../src/storage/index.js'
 import { readChunks, sha256Of, writeFile } from './files.js'
-import { type BackupFile, contextFiles, type Manifest, type SavedContext } from './manifest.js'
+import { type BackupFile, type ContextManifest, contextFiles, type Manifest } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
 import { verifyContextFiles } from './verify.js'
 
@@ -28,7 +28,7 @@ export interface RestoreTarget {
 
 /** Verifies the backup files of the selected contexts and copies them to the node. */
 export class BackupFileRestorer {
-  readonly contexts: readonly SavedContext[]
+  readonly contexts: readonly ContextManifest[]
   readonly contextDirectories: ContextDirectories
 
   constructor(private readonly options: RestoreOptions) {
@@ -58,7 +58,7 @@ export class BackupFileRestorer {
   }
 
   /** Copies and fsyncs the segments of a context. Throws if a file no longer matches its checksum. */
-  async copyEvents({ segments }: SavedContext, destination: string): Promise<void> {
+  async copyEvents({ segments }: ContextManifest, destination: string): Promise<void> {
     const { fs, directory } = this.options
     await fs.createDirectory(destination)
     for (const file of segments) {
@@ -69,7 +69,7 @@ export class BackupFileRestorer {
     await fs.syncDirectory(destination)
   }
 
-  async *keys({ keys }: SavedContext): AsyncGenerator<Buffer> {
+  async *keys({ keys }: ContextManifest): AsyncGenerator<Buffer> {
     for (const file of keys) {
       const items = await readFile(this.options.fs, join(this.options.directory, file.path))
       checkUnchanged(file, sha256Of(items))

@@ -45,7 +45,7 @@ export async function* readChunks(fs: FileSystem, path: string, bytes: number): 
 }
 
 /** Passes `chunks` through, and awaits `pause` after each one. */
-export async function* throttled(
+export async function* throttleChunks(
   chunks: AsyncIterable<Buffer>,
   pause?: ThrottleHook
 ): AsyncGenerator<Buffer> {

@@ -29,11 +29,11 @@ export interface Manifest {
   readonly warnings: readonly string[]
   /** The checkpoint of `_admin`: nodes, groups, contexts, applications and users. */
   readonly admin: GroupCheckpoint
-  readonly contexts: readonly SavedContext[]
+  readonly contexts: readonly ContextManifest[]
 }
 
 /** The manifest entry for one context. */
-export interface SavedContext {
+export interface ContextManifest {
   readonly name: string
   readonly group: number
   readonly position: GroupPosition
@@ -57,7 +57,7 @@ export interface SegmentFile extends BackupFile {
 }
 
 /** Returns all segment files and key files of a context. */
-export function contextFiles({ segments, keys }: SavedContext): BackupFile[] {
+export function contextFiles({ segments, keys }: ContextManifest): BackupFile[] {
   return [...segments, ...keys]
 }
 

@@ -6,7 +6,7 @@ import { BadRequest, ServerError } from '../../src/wire/index.js'
 import type { BackupService } from './backup-service.js'
 import type { BackupReport } from './backup-status.js'
 import { type BackupGap, describeGaps, isContextMissing } from './gaps.js'
-import { MANIFEST_FILES, type SavedContext } from './manifest.js'
+import { type ContextManifest, MANIFEST_FILES } from './manifest.js'
 import { openBackup } from './verify.js'
 
 export interface BackupScriptSessionsOptions {
@@ -77,7 +77,7 @@ export class BackupScriptSessions {
   async context(
     name: string,
     request: BackupFileListRequest
-  ): Promise<{ directory: string; saved: SavedContext }> {
+  ): Promise<{ directory: string; saved: ContextManifest }> {
     const isStored = this.options.stores(name)
     if (isStored === undefined)
       throw new ServerError('AXONIQ-1302', `The context ${name} is not known to this node`)

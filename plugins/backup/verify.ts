@@ -4,16 +4,16 @@ import semver from 'semver'
 import { BackedUpMetadata } from '../../src/cluster/index.js'
 import { readProduct, reasonOf } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
-import { readChunks, sha256OfChunks, sizeOf, type ThrottleHook, throttled } from './files.js'
+import { readChunks, sha256OfChunks, sizeOf, type ThrottleHook, throttleChunks } from './files.js'
 import {
   type BackupFile,
+  type ContextManifest,
   contextFiles,
   FORMAT_VERSION,
   INCOMPLETE_FILE,
   MANIFEST_FILES,
   type Manifest,
-  readManifest,
-  type SavedContext
+  readManifest
 } from './manifest.js'
 
 /** A backup whose manifest has been read and validated. Its other files have not been checked. */
@@ -80,7 +80,7 @@ function unsafeNames({ admin, contexts }: Manifest): string[] {
 export async function verifyContextFiles(
   fs: FileSystem,
   directory: string,
-  context: SavedContext,
+  context: ContextManifest,
   pause?: ThrottleHook
 ): Promise<string[]> {
   const problems: string[] = []
@@ -102,7 +102,7 @@ export async function verifyBackupFile(
   try {
     const size = await sizeOf(fs, path)
     if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`
-    const sha256 = await sha256OfChunks(throttled(readChunks(fs, path, size), pause))
+    const sha256 = await sha256OfChunks(throttleChunks(readChunks(fs, path, size), pause))
     return sha256 === file.sha256 ? undefined : 'does not match its checksum: it was modified or replaced'
   } catch (error) {
     return unreadable(fs, path, error)

@@ -16,7 +16,7 @@ export interface StateSources {
   readonly clock: Clock
 }
 
-export interface Viewer {
+export interface DashboardViewer {
   readonly rights: CallRights
   readonly wantsDetails: boolean
 }
@@ -25,7 +25,7 @@ export interface Viewer {
 export function buildUserState(
   { administration, wait, clock }: StateSources,
   stats: ClusterStats,
-  { rights, wantsDetails }: Viewer
+  { rights, wantsDetails }: DashboardViewer
 ): State {
   const contexts = administration.contexts().filter(({ context }) => rights.sees(context))
   const visible = new Set(contexts.map(({ context }) => context))

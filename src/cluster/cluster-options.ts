@@ -1,6 +1,6 @@
 import type { NodeCalls } from '../peers/index.js'
 import type { RecoveryFile } from './membership/recovery-file.js'
-import type { NodeServices } from './metadata/component-options.js'
+import type { NodeServices } from './metadata/cluster-deps.js'
 import type { FieldVersions } from './metadata/schema.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
 

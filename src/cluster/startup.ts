@@ -1,4 +1,4 @@
-import type { GroupPosition, OpenedGroup } from '../consensus/index.js'
+import type { GroupFoundInLog, GroupPosition } from '../consensus/index.js'
 import { ServerError } from '../wire/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import type { ClusterComponents } from './components.js'
@@ -6,7 +6,7 @@ import { checkpointClusterId } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import {
   assignNewClusterId,
-  describeOpenedGroups,
+  describeGroupsInLog,
   forceSingleNodeCluster,
   type PartialRecoveryDecision
 } from './recovery/survivor.js'
@@ -63,7 +63,7 @@ export class ClusterStartup {
       topology.abandon(lostCluster, randomId())
       fence.forget()
       rejoiner.stop()
-      const logs = describeOpenedGroups(admin.metadata, this.options)
+      const logs = describeGroupsInLog(admin.metadata, this.options)
       await checkpointer.stop()
       await local.close()
       await consensus.stop(ADMIN_GROUP)
@@ -77,7 +77,7 @@ export class ClusterStartup {
 
   /** Opens all groups. If `lostCluster` is this node's cluster id, first performs the quorum-loss recovery that `decision` describes. */
   async #openGroups(
-    logs: readonly OpenedGroup[],
+    logs: readonly GroupFoundInLog[],
     lostCluster: string | undefined,
     decision: PartialRecoveryDecision
   ): Promise<void> {
@@ -111,7 +111,7 @@ export class ClusterStartup {
 
   /** Opens `_admin`. Resolves with the position of the checkpoint at which log replay started. */
   async #openMetadata(
-    logs: readonly OpenedGroup[],
+    logs: readonly GroupFoundInLog[],
     lostCluster: string | undefined,
     decision: PartialRecoveryDecision
   ): Promise<GroupPosition | undefined> {

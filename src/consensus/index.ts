@@ -1,6 +1,6 @@
 export { ConsensusToken, TransportToken } from './consensus-token.js'
 export { MessageType } from './core/message.js'
-export { Consensus, type OpenedGroup } from './driver/consensus.js'
+export { Consensus, type GroupFoundInLog } from './driver/consensus.js'
 export {
   GroupFailedError,
   MembershipError,

@@ -1,6 +1,6 @@
 import { EventStore } from './core/event-store.js'
 import type { CoreOptions, EventStoreDeps } from './core/event-store-options.js'
-import { FeatureSet, type WiredFeature, wireFeature } from './core/feature-set.js'
+import { type ConfiguredFeature, configureFeature, FeatureSet } from './core/feature-set.js'
 import { aggregateFeature as aggregates } from './features/aggregates/aggregate-feature.js'
 import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
 import type { DcbOptions } from './features/dcb/tag-limits.js'
@@ -22,16 +22,16 @@ export interface FeatureOptions extends SnapshotOptions {
 export interface EventStoreOptions extends CoreOptions, FeatureOptions {}
 
 /** Returns the built-in features, wired to their dependencies, in the order in which they are opened. This is the only such list. */
-export function builtInFeatures(options: FeatureOptions): WiredFeature[] {
+export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
   return [
-    wireFeature(aggregates, { snapshots, dcb, retention }),
-    wireFeature(snapshots, { aggregates, dcb, options }),
-    wireFeature(schedules, { aggregates, dcb }),
-    wireFeature(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
-    wireFeature(transformations, { dcb }),
-    wireFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
-    wireFeature(retention, { transformations, dcb }),
-    wireFeature(keyedSnapshots, { dcb })
+    configureFeature(aggregates, { snapshots, dcb, retention }),
+    configureFeature(snapshots, { aggregates, dcb, options }),
+    configureFeature(schedules, { aggregates, dcb }),
+    configureFeature(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
+    configureFeature(transformations, { dcb }),
+    configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
+    configureFeature(retention, { transformations, dcb }),
+    configureFeature(keyedSnapshots, { dcb })
   ]
 }
 

@@ -10,13 +10,13 @@ import { KernelError } from './kernel-error.js'
 import type { PropertyDeclaration } from './plugin.js'
 
 /** The arguments, environment variables and working directory of the process. */
-export type ProcessInputs = Omit<ConfigurationInputs, 'file'>
+export type ProcessEnvironment = Omit<ConfigurationInputs, 'file'>
 
 /**
  * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may
  * declare them. Throws KERNEL_CONFIGURATION if a value is invalid.
  */
-export function readInitialConfiguration(inputs: ProcessInputs): UncheckedConfiguration {
+export function readInitialConfiguration(inputs: ProcessEnvironment): UncheckedConfiguration {
   return withKernelError(() => {
     const reading = readConfiguration(inputs)
     if (reading.problems.length > 0) throw new ConfigurationError(reading.problems)
@@ -27,7 +27,7 @@ export function readInitialConfiguration(inputs: ProcessInputs): UncheckedConfig
 /** Returns the final configuration, reading it a second time if any plugin declares properties. Throws KERNEL_CONFIGURATION. */
 export function readFinalConfiguration(
   first: UncheckedConfiguration,
-  inputs: ProcessInputs,
+  inputs: ProcessEnvironment,
   declarations: readonly PropertyDeclaration[]
 ): Configuration {
   return withKernelError(() =>

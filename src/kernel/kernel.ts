@@ -1,7 +1,7 @@
 import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
 import { ConfigurationReport } from './config/effective.js'
-import { type ProcessInputs, readFinalConfiguration, readInitialConfiguration } from './configure.js'
+import { type ProcessEnvironment, readFinalConfiguration, readInitialConfiguration } from './configure.js'
 import { Container } from './container.js'
 import { createProcessFatal, Fatal } from './fatal.js'
 import { KernelError } from './kernel-error.js'
@@ -17,7 +17,7 @@ import { PROTOCOL_VERSION, readProduct } from './product.js'
 import { Settings } from './settings.js'
 import type { Token } from './token.js'
 
-export interface KernelOptions extends ProcessInputs {
+export interface KernelOptions extends ProcessEnvironment {
   /** The plugins to load, overriding `myelin.plugins`. */
   readonly plugins?: readonly (string | Plugin)[]
   /** Services to bind before any plugin registers, for programs that embed the kernel. */

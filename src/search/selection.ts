@@ -7,7 +7,7 @@ import { xmlPath } from './expressions/xml-path.js'
 import { FILTER_FUNCTIONS } from './pipeline/stages.js'
 import { Parser } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
-import { isTrue, textOf, type Value } from './values/value.js'
+import { isTrue, toText, type Value } from './values/value.js'
 
 /** The location of the sequence key in payloads of one type. */
 export interface PayloadPath {
@@ -41,7 +41,7 @@ export function compileSelection({
     if (!orNull(() => matches(cells))) return false
     for (const { payloadType, find } of finders) {
       if (payloadType !== cells('payloadType')) continue
-      const key = orNull(() => keyText(find(textOf(cells('payloadData')))))
+      const key = orNull(() => keyText(find(toText(cells('payloadData')))))
       if (key) return crc32(key)
     }
     return true
@@ -75,7 +75,7 @@ function compilePath({ format, path }: PayloadPath): (document: string) => Value
 
 /** Converts a path result to a key. Some paths yield a list; a single-element list gives the same key as its element. */
 function keyText(value: Value): string {
-  return value === null ? '' : Array.isArray(value) ? value.map(textOf).join() : textOf(value)
+  return value === null ? '' : Array.isArray(value) ? value.map(toText).join() : toText(value)
 }
 
 /** Returns null if `evaluate` throws. A context may contain payloads of any shape, and an unexpected payload must not stall a stream. */

@@ -7,7 +7,7 @@ import type { SegmentCheckpoint } from './segments/types.js'
 // This is the only module that unlinks, truncates or replaces event files. The rest of the event store uses a file system that rejects
 // those operations (`protectEventFiles`). Data is quarantined unless there is evidence that it can safely be destroyed (ADR 25).
 
-export type Justification =
+export type DeletionEvidence =
   /** The file is in the staging directory of a state transfer, so it was never part of a replica. */
   | { readonly kind: 'staging' }
   /** The data lies beyond this checkpoint, and the journal has been verified to contain it. */
@@ -34,7 +34,7 @@ const unprotectedFileSystems = new WeakMap<FileSystem, FileSystem>()
 const unprotectedFiles = new WeakMap<OpenFile, OpenFile>()
 
 /** Unlinks an event file if it exists. Throws an AssertionError, and changes nothing, unless the evidence covers the operation. */
-export function unlinkEventFile(fs: FileSystem, path: string, evidence: Justification): Promise<void> {
+export function unlinkEventFile(fs: FileSystem, path: string, evidence: DeletionEvidence): Promise<void> {
   assertJustified({ kind: 'unlink', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).remove(path)
 }
@@ -43,19 +43,19 @@ export function unlinkEventFile(fs: FileSystem, path: string, evidence: Justific
 export function replaceEventFile(
   fs: FileSystem,
   { from, path }: { readonly from: string; readonly path: string },
-  evidence: Justification
+  evidence: DeletionEvidence
 ): Promise<void> {
   assertJustified({ kind: 'replace', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).rename(from, path)
 }
 
 /** Truncates an event file to `length` bytes. Throws like `unlinkEventFile`. */
-export function truncateEventFile(file: OpenFile, length: number, evidence: Justification): Promise<void> {
+export function truncateEventFile(file: OpenFile, length: number, evidence: DeletionEvidence): Promise<void> {
   assertJustified({ kind: 'truncate', path: file.path, length }, evidence)
   return (unprotectedFiles.get(file) ?? file).truncate(length)
 }
 
-export function isJustifiedBy(evidence: Justification, operation: Operation): boolean {
+export function isDeletionJustified(evidence: DeletionEvidence, operation: Operation): boolean {
   switch (evidence.kind) {
     case 'staging':
       return STAGING_DIRECTORY.test(basename(dirname(operation.path)))
@@ -124,9 +124,9 @@ function protectFile(file: OpenFile): OpenFile {
   return view
 }
 
-function assertJustified(operation: Operation, evidence: Justification): void {
+function assertJustified(operation: Operation, evidence: DeletionEvidence): void {
   assert(
-    isJustifiedBy(evidence, operation),
+    isDeletionJustified(evidence, operation),
     `Refusing to ${operation.kind} ${operation.path}: the justification ${JSON.stringify(evidence)} does not cover this operation. Please report this bug`
   )
 }

@@ -1,7 +1,7 @@
 export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
 export {
-  type Justification,
+  type DeletionEvidence,
   protectEventFiles,
   replaceEventFile,
   STAGING_DIRECTORY,
@@ -52,11 +52,11 @@ export {
 export { isStubFile, writeFileAndSync, writeStub } from './segments/format/segment-stub.js'
 export { removeSegments } from './segments/lifecycle/segment-removal.js'
 export {
-  findTransactionStamp,
+  findTransactionHeader,
   type OfflineSegment,
   OfflineSegments,
-  readTransactionStamp,
-  type TransactionStamp
+  readTransactionHeader,
+  type TransactionHeader
 } from './segments/offline-segments.js'
 export type { EventCursor } from './segments/read/event-cursor.js'
 export { cacheKey, ReadCache } from './segments/read/read-cache.js'

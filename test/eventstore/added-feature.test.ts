@@ -2,7 +2,7 @@ import t from 'tap'
 import { builtInFeatures } from '../../src/eventstore/assemble.js'
 import { encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
 import { defineFeature } from '../../src/eventstore/core/feature.js'
-import { FeatureSet, wireFeature } from '../../src/eventstore/core/feature-set.js'
+import { configureFeature, FeatureSet } from '../../src/eventstore/core/feature-set.js'
 import { contextBucket } from '../../src/eventstore/core/state/keys.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
@@ -46,7 +46,7 @@ const bookmarkFeature = defineFeature({
   })
 })
 
-const features = [wireFeature(bookmarkFeature, { aggregates: aggregateFeature })]
+const features = [configureFeature(bookmarkFeature, { aggregates: aggregateFeature })]
 
 async function leaderWithBookmarks() {
   const history = new GroupHistory()
@@ -107,7 +107,7 @@ t.test('rejects a feature list that is ambiguous or incomplete', async t => {
   const adding = (changes: Partial<typeof bookmarkFeature>) => () =>
     new FeatureSet([
       ...builtIn,
-      wireFeature({ ...bookmarkFeature, ...changes }, { aggregates: aggregateFeature })
+      configureFeature({ ...bookmarkFeature, ...changes }, { aggregates: aggregateFeature })
     ])
   t.doesNotThrow(adding({}))
   t.throws(adding({ name: 'snapshots' }), /name snapshots is used twice/)
@@ -119,7 +119,7 @@ t.test('rejects a feature list that is ambiguous or incomplete', async t => {
     /aggregates is a dependency of another feature, but is not in the feature list/
   )
   // @ts-expect-error The snapshot API has no `highestSequence`.
-  wireFeature(bookmarkFeature, { aggregates: snapshotFeature })
+  configureFeature(bookmarkFeature, { aggregates: snapshotFeature })
   // @ts-expect-error A dependency is missing.
-  wireFeature(bookmarkFeature, {})
+  configureFeature(bookmarkFeature, {})
 })

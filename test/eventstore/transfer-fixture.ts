@@ -1,6 +1,6 @@
 import type { CommittedEntry, GroupPosition, StateMachine, StateSource } from '../../src/consensus/index.js'
 import { builtInFeatures } from '../../src/eventstore/assemble.js'
-import { FeatureSet, type WiredFeature } from '../../src/eventstore/core/feature-set.js'
+import { type ConfiguredFeature, FeatureSet } from '../../src/eventstore/core/feature-set.js'
 import type { StateSchema } from '../../src/eventstore/core/state-schema.js'
 import {
   aggregateFeature,
@@ -122,7 +122,7 @@ export interface MemberOptions {
   readonly dcb?: boolean
   readonly event?: Partial<EventStoreOptions>
   /** Features to add after the built-in ones. */
-  readonly features?: readonly WiredFeature[]
+  readonly features?: readonly ConfiguredFeature[]
   readonly onFatal?: (error: unknown) => void
 }
 

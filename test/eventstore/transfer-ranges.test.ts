@@ -2,7 +2,11 @@ import t from 'tap'
 import { contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
 import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/core/transfer/chunks.js'
-import { absoluteKey, KeySpaceScan, relativeKey } from '../../src/eventstore/core/transfer/key-space-scan.js'
+import {
+  KeySpaceScan,
+  toAbsoluteKey,
+  toRelativeKey
+} from '../../src/eventstore/core/transfer/key-space-scan.js'
 import {
   decodeInventory,
   encodeInventory,
@@ -88,7 +92,7 @@ async function dump(store: KeyValueStore, space: number): Promise<string> {
   for (const kind of SCHEMA.keyKinds) {
     const gte = contextBucket(kind, space)
     for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) }))
-      items.push(`${relativeKey(key).toString('hex')}=${value.length}:${value[0]}`)
+      items.push(`${toRelativeKey(key).toString('hex')}=${value.length}:${value[0]}`)
   }
   return items.join('\n')
 }
@@ -152,8 +156,8 @@ t.test('an iterator is closed only after its read has finished', async t => {
 
 t.test('the number and size of the ranges in a response are bounded', async t => {
   const ranges: KeyRangeDigest[] = Array.from({ length: 10_000 }, (_, i) => ({
-    start: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 1]), i),
-    end: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 2]), i),
+    start: toAbsoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 1]), i),
+    end: toAbsoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 2]), i),
     digest: 'digest'
   }))
   t.equal(decodeInventory(encodeInventory({ segments: [1], ranges })).ranges.length, 8192)

@@ -3,7 +3,7 @@ import t from 'tap'
 import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/myelin.js'
 import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
-import { collectDeclarations } from '../../src/kernel/loader/property-claims.js'
+import { collectPluginProperties } from '../../src/kernel/loader/property-claims.js'
 import { selectServiceProviders } from '../../src/kernel/loader/provider-selection.js'
 import type { Plugin } from '../../src/kernel/plugin.js'
 import { token } from '../../src/kernel/token.js'
@@ -157,9 +157,9 @@ t.test('excluding a replaced plugin can make another plugin unnecessary', async 
 t.test('two plugins cannot declare the same property', async t => {
   const declare = (name: string, property: string) =>
     plugin(name, { config: [{ name: property, type: 'string', default: null, doc: 'x' }] })
-  t.equal(collectDeclarations([declare('a', 'a.file'), declare('b', 'b.file')]).length, 2)
+  t.equal(collectPluginProperties([declare('a', 'a.file'), declare('b', 'b.file')]).length, 2)
   const clash = (plugins: Plugin[], message: RegExp) =>
-    t.throws(() => collectDeclarations(plugins), { code: 'KERNEL_PROPERTY_CLASH', message })
+    t.throws(() => collectPluginProperties(plugins), { code: 'KERNEL_PROPERTY_CLASH', message })
   clash(
     [declare('a', 'x.file-name'), declare('b', 'x.fileName')],
     /x.fileName of plugin b already belongs to a/

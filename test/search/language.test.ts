@@ -3,7 +3,7 @@ import { Compiler } from '../../src/search/expressions/compiler.js'
 import { EVENT_COLUMNS, eventColumnReader } from '../../src/search/expressions/event-columns.js'
 import { Search, type SearchOptions } from '../../src/search/index.js'
 import { Parser } from '../../src/search/syntax/parser.js'
-import { textOf } from '../../src/search/values/value.js'
+import { toText } from '../../src/search/values/value.js'
 import { TaggedEvent } from '../../src/wire/generated/dcb.js'
 import { Event } from '../../src/wire/generated/event.js'
 import {
@@ -105,7 +105,7 @@ t.test('evaluates expressions', async t => {
     '[day(timestamp, "GMT-11"), minute(timestamp, "UTC"), timestamp > "2027", timestamp % 1000]':
       '["31","05",true,123]'
   }))
-    t.equal(textOf(eventExpression(expression)(event(ORDER), 3)), expected, expression)
+    t.equal(toText(eventExpression(expression)(event(ORDER), 3)), expected, expression)
 })
 
 t.test('the result table does not depend on how often changes are fetched', async t => {
@@ -206,5 +206,5 @@ t.test('an event with tags has the same columns', async t => {
     tag: [{ key: Buffer.from('course'), value: Buffer.from('17') }]
   })
   const evaluate = eventExpression('[payloadType, payloadRevision, payloadData, metaData.k, tags]')
-  t.equal(textOf(evaluate(Buffer.concat([Buffer.of(0), tagged]), 0)), '["Joined","2","p","v",["course=17"]]')
+  t.equal(toText(evaluate(Buffer.concat([Buffer.of(0), tagged]), 0)), '["Joined","2","p","v",["course=17"]]')
 })

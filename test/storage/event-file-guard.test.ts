@@ -1,7 +1,7 @@
 import t from 'tap'
 import {
-  isJustifiedBy,
-  type Justification,
+  type DeletionEvidence,
+  isDeletionJustified,
   protectEventFiles,
   replaceEventFile,
   truncateEventFile,
@@ -15,19 +15,19 @@ const pathOf = (token: number, directory = '/events/orders') =>
 const unlink = (path = pathOf(10)) => ({ kind: 'unlink' as const, path })
 const truncate = (length: number, path = pathOf(10)) => ({ kind: 'truncate' as const, path, length })
 const replace = { kind: 'replace' as const, path: pathOf(10) }
-const journaled = (length: number): Justification => ({
+const journaled = (length: number): DeletionEvidence => ({
   kind: 'journaled',
   checkpoint: { segment: 10, length, nextToken: 12 }
 })
-const attested = (required: number, ...nodes: string[]): Justification => ({
+const attested = (required: number, ...nodes: string[]): DeletionEvidence => ({
   kind: 'attested',
   nodes,
   required
 })
-const expired = (nextToken: number): Justification => ({ kind: 'expired', nextToken, deletedBefore: 20 })
+const expired = (nextToken: number): DeletionEvidence => ({ kind: 'expired', nextToken, deletedBefore: 20 })
 
 t.test('evidence permits only the operations that it justifies', async t => {
-  const cases: [string, Justification, Parameters<typeof isJustifiedBy>[1], boolean][] = [
+  const cases: [string, DeletionEvidence, Parameters<typeof isDeletionJustified>[1], boolean][] = [
     ['a staged file', { kind: 'staging' }, unlink(pathOf(10, '/events/orders/incoming-3')), true],
     ['a file of the replica is not staged', { kind: 'staging' }, unlink(), false],
     ['the tail beyond the checkpoint', journaled(500), truncate(500), true],
@@ -48,7 +48,7 @@ t.test('evidence permits only the operations that it justifies', async t => {
     ['a deletion by an operator does not justify a replacement', { kind: 'ordered' }, replace, false]
   ]
   for (const [name, evidence, operation, expected] of cases)
-    t.equal(isJustifiedBy(evidence, operation), expected, name)
+    t.equal(isDeletionJustified(evidence, operation), expected, name)
 })
 
 t.test('a protected file system lets event files be destroyed only with evidence', async t => {

@@ -21,18 +21,18 @@ import {
   removeTree,
   sha256OfChunks,
   type ThrottleHook,
-  throttled,
+  throttleChunks,
   writeFile
 } from '../files.js'
 import { type BackupGap, describeGaps } from '../gaps.js'
 import {
   type BackupFile,
   CONTEXTS_DIRECTORY,
+  type ContextManifest,
   contextFiles,
   FORMAT_VERSION,
   INCOMPLETE_FILE,
   type Manifest,
-  type SavedContext,
   type SegmentFile,
   writeManifest
 } from '../manifest.js'
@@ -74,7 +74,7 @@ export class BackupWriter {
     await this.#findEarlier()
     // Write the state store keys first, because the store cannot reclaim space while they are pinned.
     const keys = await this.#writeKeys()
-    const contexts: SavedContext[] = []
+    const contexts: ContextManifest[] = []
     const gaps = new Map(state.gaps.map(gap => [gap.context, gap]))
     for (const pinned of state.pinned.contexts) {
       try {
@@ -97,7 +97,7 @@ export class BackupWriter {
     return manifest
   }
 
-  #buildManifest(contexts: readonly SavedContext[], allGaps: readonly BackupGap[]): Manifest {
+  #buildManifest(contexts: readonly ContextManifest[], allGaps: readonly BackupGap[]): Manifest {
     const { state, node, takenAtMs, storedOnly } = this.options
     const excluded = allGaps.filter(({ cause }) => storedOnly && cause === 'notStored')
     const gaps = allGaps.filter(gap => !excluded.includes(gap))
@@ -148,7 +148,7 @@ export class BackupWriter {
     return byGroup
   }
 
-  async #writeContext(context: PinnedContext, keys: readonly BackupFile[]): Promise<SavedContext> {
+  async #writeContext(context: PinnedContext, keys: readonly BackupFile[]): Promise<ContextManifest> {
     const { group, position, checkpoint } = context
     const { name, readers } = this.options.state.contexts.get(group)!
     const segments: SegmentFile[] = []
@@ -198,7 +198,7 @@ export class BackupWriter {
       return undefined
     const file = await fs.open(target, 'write')
     await file.sync().finally(() => file.close())
-    return sha256OfChunks(throttled(readChunks(fs, target, summary.fileLength), pause))
+    return sha256OfChunks(throttleChunks(readChunks(fs, target, summary.fileLength), pause))
   }
 
   /** Copies a segment and returns its SHA-256. A corrupt segment is repaired first, if possible. */
@@ -217,7 +217,7 @@ export class BackupWriter {
   /** Copies a segment and verifies every event in the copy. Otherwise a corrupt source would produce a backup that appears intact. */
   async #copyOnce(source: PinnedSegment, path: string): Promise<string> {
     const { summary } = source
-    const chunks = throttled(this.#read(source), this.options.pause)
+    const chunks = throttleChunks(this.#read(source), this.options.pause)
     const sha256 = await this.#writeFile(path, summary.fileLength, chunks)
     const corruption = await this.#findCorruption(path, summary)
     if (corruption === undefined) return sha256

@@ -7,13 +7,13 @@ import {
 import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
 import { readBackupGaps } from '../gaps.js'
-import type { SavedContext } from '../manifest.js'
+import type { ContextManifest } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
 
 /** A context in a backup. */
 export interface ContextInBackup {
   readonly directory: string
-  readonly context: SavedContext
+  readonly context: ContextManifest
 }
 
 /** Checks that require reading files. The planner runs them only when a decision depends on the result. */

@@ -4,8 +4,8 @@ import { BACKUP_SUFFIX, findPlaceholderTokens, formatRanges } from '../../../src
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, RetainedBackup } from '../backup-status.js'
-import { readChunks, sha256OfChunks, type ThrottleHook, throttled } from '../files.js'
-import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../manifest.js'
+import { readChunks, sha256OfChunks, type ThrottleHook, throttleChunks } from '../files.js'
+import { CONTEXTS_DIRECTORY, type ContextManifest, type SegmentFile } from '../manifest.js'
 import { verifyContextFiles } from '../verify.js'
 import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
 import {
@@ -95,7 +95,7 @@ async function describeExpired(
 }
 
 class FileReplicaChecks implements PruneChecks {
-  readonly #isIntact: Map<SavedContext, boolean>
+  readonly #isIntact: Map<ContextManifest, boolean>
 
   /** The new backup, `created`, is assumed to be intact, because its files have just been verified. */
   constructor(
@@ -166,7 +166,10 @@ class FileReplicaChecks implements PruneChecks {
   /** Returns whether `shorter` is a prefix of `longer`. This is true for any two copies of a segment, because segments are append-only. */
   async #isPrefix(shorter: SegmentFile, longer: SegmentFile, directory: string): Promise<boolean> {
     if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
-    const chunks = throttled(readChunks(this.fs, join(directory, longer.path), shorter.bytes), this.pause)
+    const chunks = throttleChunks(
+      readChunks(this.fs, join(directory, longer.path), shorter.bytes),
+      this.pause
+    )
     return (await sha256OfChunks(chunks).catch(() => undefined)) === shorter.sha256
   }
 }

@@ -5,7 +5,7 @@ import type { NodeAndRole } from '../../../src/cluster/index.js'
 
 export const NodeParameter = Type.String({ description: 'Node name', examples: ['node-2'] })
 
-export const RemovalQuery = Type.Object({
+export const RemovalQuerystring = Type.Object({
   preserveEventStore: Type.Boolean({
     description: 'Keep the event store on disk, to be reused if the context or node is added again',
     default: false

@@ -22,7 +22,7 @@ import {
   acceptedResponse,
   MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
-  RemovalQuery,
+  RemovalQuerystring,
   SUCCEEDED,
   stringifyValues,
   succeededResponse,
@@ -194,7 +194,7 @@ export function contextRoutes(
       path: '/v1/context/:context',
       operation: 'DELETE_CONTEXT',
       summary: 'Delete a context and its events',
-      query: RemovalQuery,
+      query: RemovalQuerystring,
       async handle({ params: { context }, query }) {
         await administration.deleteContext(context, query)
         return acceptedResponse(`Context ${context} removed`)
@@ -216,7 +216,7 @@ export function contextRoutes(
       method: 'DELETE',
       operation: 'DELETE_NODE_FROM_CONTEXT',
       summary: 'Remove a node from the replication group of a context',
-      query: RemovalQuery,
+      query: RemovalQuerystring,
       async handle({ params: { context, node }, query }) {
         await administration.removeMember(groupOf(context), node, query)
         return acceptedResponse(`Node ${node} removed from context ${context}`)

@@ -7,7 +7,7 @@ import {
   acceptedResponse,
   MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
-  RemovalQuery,
+  RemovalQuerystring,
   SUCCEEDED,
   succeededResponse,
   withDefaultRoles
@@ -71,7 +71,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       operation: 'DELETE_REPLICATION_GROUP',
       summary: 'Delete a replication group and its contexts',
       params: Type.Object({ group: GroupParameter }),
-      query: RemovalQuery,
+      query: RemovalQuerystring,
       responses: ACCEPTED,
       errors: ['AXONIQ-2108', 'AXONIQ-2304', ...CHANGE_ERRORS],
       async handle({ params: { group }, query }) {
@@ -95,7 +95,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       method: 'DELETE',
       operation: 'DELETE_NODE_FROM_REPLICATION_GROUP',
       summary: 'Remove a node from a replication group',
-      query: RemovalQuery,
+      query: RemovalQuerystring,
       async handle({ params: { group, node }, query }) {
         await administration.removeMember(group, node, query)
         return acceptedResponse(`Node ${node} removed from replication group ${group}`)

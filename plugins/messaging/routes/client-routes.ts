@@ -1,6 +1,6 @@
 import { ClientId, ClientJson, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
 import { groupBy } from '../../../src/kernel/index.js'
-import type { ListedClient, Messaging } from '../../../src/messaging/index.js'
+import type { ClientListEntry, Messaging } from '../../../src/messaging/index.js'
 import {
   ALL_RIGHTS,
   BadRequest,
@@ -11,7 +11,7 @@ import {
 } from '../../../src/wire/index.js'
 import { COMPONENT_LIST_INPUT, createScopeFilter, listResponse } from './cluster-lists.js'
 
-type Client = ListedClient & { readonly node: string }
+type Client = ClientListEntry & { readonly node: string }
 
 const LIST = { method: 'GET', operation: 'AUTHENTICATED', group: 'Clients' } as const
 const CLIENTS = clusterWideResponse('One entry per client and context', Type.Array(ClientJson))

@@ -1,7 +1,7 @@
 // Helpers shared by the routes that list the clients, handlers and processors of the whole cluster.
 
 import { ComponentName, Type } from '../../../src/api/index.js'
-import type { ClusterRows } from '../../../src/messaging/index.js'
+import type { ClusterWideRows } from '../../../src/messaging/index.js'
 import { type CallRights, missingNodeHeaders } from '../../../src/wire/index.js'
 
 /** The input of a route that lists something for one application. */
@@ -33,9 +33,9 @@ export function createScopeFilter({
 
 /** Builds a response from the rows of all nodes, filtered by `scope`. The response headers name the nodes whose rows are missing. */
 export async function listResponse<Row extends { readonly context: string }, Json>(
-  pending: Promise<ClusterRows<Row>>,
+  pending: Promise<ClusterWideRows<Row>>,
   scope: ListScope,
-  toJson: (rows: ClusterRows<Row>['rows']) => Json
+  toJson: (rows: ClusterWideRows<Row>['rows']) => Json
 ) {
   const list = await pending
   return { headers: missingNodeHeaders(list), json: toJson(list.rows.filter(createScopeFilter(scope))) }

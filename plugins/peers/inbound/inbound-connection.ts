@@ -8,7 +8,7 @@ import {
   decodeRefusal,
   encodeChallenge,
   FrameKind,
-  findProvenToken,
+  findTokenForProof,
   type HandshakeTranscript,
   type Hello,
   newNonce,
@@ -133,7 +133,7 @@ export class InboundConnection {
     if (kind !== FrameKind.proof) body.fail('expected a proof of the internal token')
     const { hello } = transcript
     const { tokens } = this.listener.options.identity
-    const token = findProvenToken(tokens, decodeProofs(body), 'caller', transcript)
+    const token = findTokenForProof(tokens, decodeProofs(body), 'caller', transcript)
     this.#transcript = undefined
     if (token !== undefined) this.#welcome(hello, computeProof(token, 'listener', transcript))
     else

@@ -4,7 +4,7 @@ import {
   decodeChallenge,
   decodeWelcome,
   encodeProofs,
-  findProvenToken,
+  findTokenForProof,
   type HandshakeTranscript,
   type Hello
 } from '../../../src/peers/index.js'
@@ -36,7 +36,7 @@ export class OutboundHandshake {
     const proofs = proof === undefined ? [] : [proof]
     if (
       this.#transcript !== undefined &&
-      findProvenToken(this.tokens, proofs, 'listener', this.#transcript) !== undefined
+      findTokenForProof(this.tokens, proofs, 'listener', this.#transcript) !== undefined
     )
       return
     throw new Error(

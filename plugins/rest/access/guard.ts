@@ -21,7 +21,7 @@ import type { Sessions } from './sessions.js'
  */
 export type AuthGuard = (request: IncomingRequest) => Promise<HttpResponse | undefined>
 
-export interface GuardOptions {
+export interface AuthGuardOptions {
   readonly gate: AccessGate
   readonly sessions: Sessions
   /** Returns the name of the application identified by the connection's client certificate. */
@@ -32,7 +32,7 @@ const ADMIN_CONTEXT = '_admin'
 const TOKEN_HEADERS = ['axoniq-access-token', 'access-token']
 
 /** Creates the `Guard` of a port with access control. */
-export function createAuthGuard(options: GuardOptions): AuthGuard {
+export function createAuthGuard(options: AuthGuardOptions): AuthGuard {
   return async request => {
     if (isOpen(request)) {
       request.rights = await optionalRights(request, options)
@@ -104,7 +104,7 @@ function isStartPage({ route }: IncomingRequest): boolean {
 }
 
 /** On a route that needs no credentials, still tries to authenticate the caller, who may then see more, such as health details. */
-async function optionalRights(request: IncomingRequest, options: GuardOptions): Promise<CallRights> {
+async function optionalRights(request: IncomingRequest, options: AuthGuardOptions): Promise<CallRights> {
   const { gate } = options
   try {
     const identity = await (accessToken(request) === undefined
@@ -119,7 +119,7 @@ async function optionalRights(request: IncomingRequest, options: GuardOptions): 
 /** Authenticates the caller. A wrong-password error is returned, not thrown. It becomes a 401, which makes a browser prompt again. */
 async function authenticate(
   request: IncomingRequest,
-  options: GuardOptions
+  options: AuthGuardOptions
 ): Promise<Identity | ServerError | undefined> {
   const { gate } = options
   if (accessToken(request) !== undefined) return gate.identify(readCredentials(request, options))
@@ -139,7 +139,7 @@ async function authenticate(
 /** Authenticates with the credentials that a browser or its proxy attaches to every request: cookie, certificate or `Authorization`. */
 async function ambientIdentity(
   request: IncomingRequest,
-  options: GuardOptions
+  options: AuthGuardOptions
 ): Promise<Identity | undefined> {
   const identity = options.sessions.identityOf(request)
   if (identity !== undefined) return identity
@@ -154,7 +154,7 @@ async function ambientIdentity(
 }
 
 /** Reads a request's credentials, except for Basic authentication. Passwords must go through `login`, which throttles guessing. */
-function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): Credentials {
+function readCredentials(request: IncomingRequest, { clientOf }: AuthGuardOptions): Credentials {
   return {
     token: accessToken(request),
     authorization: basicAuth(request) === undefined ? request.headers.authorization : undefined,

@@ -1,5 +1,5 @@
 /** The size of a log at one point in time. */
-export interface LogSample {
+export interface LogSizeSample {
   readonly atMs: number
   /** The index of the last entry. */
   readonly last: number
@@ -21,9 +21,9 @@ const SAMPLES_MAX = 256
  * apart.
  */
 export class LagHistory {
-  readonly #samples: LogSample[] = []
+  readonly #samples: LogSizeSample[] = []
 
-  record(sample: LogSample): void {
+  record(sample: LogSizeSample): void {
     const samples = this.#samples
     // For a period without writes, only the first and last samples matter.
     if (samples.at(-1)?.last === sample.last && samples.at(-2)?.last === sample.last) samples.pop()
@@ -46,7 +46,7 @@ export class LagHistory {
   }
 
   /** Estimates the lag of a member whose log ends at index `match`. `now` is the current size of the leader's log. */
-  lag(match: number, now: LogSample): ReplicationLag {
+  lag(match: number, now: LogSizeSample): ReplicationLag {
     if (match >= now.last) return { entries: 0, bytes: 0, ms: 0 }
     const samples = [...this.#samples, now]
     const next = samples.findIndex(({ last }) => last > match)

@@ -1,9 +1,9 @@
 import type { GroupStatus } from '../../consensus/index.js'
 import type { Timer } from '../../kernel/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
-import { LagHistory, type LogSample } from './lag-history.js'
+import { LagHistory, type LogSizeSample } from './lag-history.js'
 
 /** The Raft status of a context's replica on this node. */
 export interface ReplicaStatus {
@@ -41,7 +41,7 @@ export class ReplicationMonitor {
   readonly #histories = new Map<number, LagHistory>()
   readonly #timer: Timer
 
-  constructor(private readonly options: ComponentOptions) {
+  constructor(private readonly options: ClusterDeps) {
     this.#timer = scheduleContextScan(
       options.clock,
       SAMPLE_MS,
@@ -102,7 +102,7 @@ export class ReplicationMonitor {
     }
   }
 
-  #length({ last, writtenBytes }: GroupStatus): LogSample {
+  #length({ last, writtenBytes }: GroupStatus): LogSizeSample {
     return { atMs: this.options.clock.monotonicMs(), last, bytes: writtenBytes }
   }
 }

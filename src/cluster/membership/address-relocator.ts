@@ -1,13 +1,13 @@
 import { reasonOf } from '../../kernel/index.js'
 import type { PeerHandshake } from '../../peers/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { NodeAddress, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import { isSameNodeAddress, type RecoveryFile } from './recovery-file.js'
 
-export interface AddressRelocatorOptions extends ComponentOptions {
+export interface AddressRelocatorOptions extends ClusterDeps {
   readonly recoveryFile?: RecoveryFile | undefined
   readonly changes: MetadataWriter
   /** Called when the results of `addressOf` have changed. */

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import { formatAddress, reasonOf } from '../../kernel/index.js'
 import type { PeerAddress, PeerHandshake } from '../../peers/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
-export interface BootstrapGuardOptions extends ComponentOptions {
+export interface BootstrapGuardOptions extends ClusterDeps {
   /** Discards the cluster that this node bootstrapped, returning the node to the uninitialised state. */
   readonly discard: () => Promise<void>
 }

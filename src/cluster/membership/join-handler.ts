@@ -1,8 +1,8 @@
 import { formatAddress, formatList, reasonOf } from '../../kernel/index.js'
 import { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { peerAddresses } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
@@ -14,7 +14,7 @@ import {
   type RejoinResponse
 } from '../rpc/protocol.js'
 
-export interface JoinHandlerOptions extends ComponentOptions {
+export interface JoinHandlerOptions extends ClusterDeps {
   readonly changes: MetadataWriter
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean

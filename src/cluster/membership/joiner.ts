@@ -1,7 +1,7 @@
 import { formatAddress, isSameHost, reasonOf, sleep } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { CLUSTER_PROTOCOL_VERSION, ClusterRpc } from '../rpc/protocol.js'
 
 export interface JoinOptions {
@@ -13,7 +13,7 @@ export interface JoinOptions {
   readonly isAutomatic?: boolean
 }
 
-export interface JoinerOptions extends ComponentOptions {
+export interface JoinerOptions extends ClusterDeps {
   /** Called with the cluster id and the other nodes once this node has been admitted. */
   readonly admitted: (cluster: string, nodes: Readonly<Record<string, PeerAddress>>) => void
 }

@@ -1,12 +1,12 @@
 import { formatAddress, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
 import type { NodeDescription, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import { isSameNodeAddress } from './recovery-file.js'
 
-export interface LocalNodeRecordOptions extends ComponentOptions {
+export interface LocalNodeRecordOptions extends ClusterDeps {
   readonly changes: MetadataWriter
   /** Returns whether this node is running at a new address from `recovery.json`, but `_admin` has not recorded the move yet. */
   readonly isMoving: () => boolean

@@ -1,9 +1,9 @@
 import type { PeerAddress } from '../../peers/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { peerAddresses } from '../metadata/records.js'
 import type { AddressRelocator } from './address-relocator.js'
 
-export interface PeerTopologyUpdaterOptions extends ComponentOptions {
+export interface PeerTopologyUpdaterOptions extends ClusterDeps {
   readonly relocation: AddressRelocator
 }
 

@@ -1,6 +1,6 @@
 import type { GroupStatus, Member, MemberChange } from '../../consensus/index.js'
 import { reasonOf, type Timer } from '../../kernel/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { ContextRecord } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
@@ -13,7 +13,7 @@ import {
 } from './change-progress.js'
 import { type MembershipStep, nextStepKeepingMembers } from './next-step.js'
 
-export interface MembershipReconcilerOptions extends ComponentOptions {
+export interface MembershipReconcilerOptions extends ClusterDeps {
   /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
   readonly lastCopyHolders: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
   /** Returns a counter that increases while other members fetch the old events from the `needed` members. */

@@ -1,11 +1,11 @@
 import type { GroupPosition } from '../../consensus/index.js'
 import { DelayedTask, reasonOf } from '../../kernel/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { includesSelf, withMemberId } from '../metadata/positions.js'
+import { includesThisNode, withOwnMemberId } from '../metadata/positions.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
-export interface RejoinerOptions extends ComponentOptions {
+export interface RejoinerOptions extends ClusterDeps {
   /** Called if the cluster removed this node while it was down. */
   readonly leave: () => Promise<void>
 }
@@ -91,8 +91,8 @@ export class Rejoiner {
     })
     if (this.#retry.isStopped) return
     if (member === null) return leave()
-    const renewed = withMemberId(position, member)
-    if (includesSelf(renewed))
+    const renewed = withOwnMemberId(position, member)
+    if (includesThisNode(renewed))
       throw new Error('the journal is an outdated copy. Move the whole journal directory elsewhere')
     await admin.resumeWithNewId(renewed, () => consensus.recoveredLog.resumeAt(ADMIN_GROUP, renewed))
     log.info({ through: node, member, before }, 'received a new member id; catching up')

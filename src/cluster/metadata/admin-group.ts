@@ -1,8 +1,8 @@
 import type {
   CommittedEntry,
   Consensus,
+  GroupFoundInLog,
   GroupPosition,
-  OpenedGroup,
   StateMachine
 } from '../../consensus/index.js'
 import {
@@ -152,7 +152,7 @@ export class AdminGroup {
   /** Restores the metadata from the last checkpoint, and replays the log entries after it. */
   async open(
     restored: GroupCheckpoint | undefined,
-    opened: OpenedGroup | undefined,
+    opened: GroupFoundInLog | undefined,
     isJournalLost = false
   ): Promise<void> {
     const { here, removed = [], ...state } = (restored?.payload ?? {}) as AdminCheckpointPayload

@@ -5,7 +5,7 @@ import type { AdminCheckpointPayload } from './admin-group.js'
 import { deleteContext } from './context-changes.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { addMissingNodeRecord } from './node-changes.js'
-import { memberIdAt, withSoleMember } from './positions.js'
+import { ownMemberId, withSoleMember } from './positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type ContextRecord,
@@ -33,7 +33,7 @@ export class BackedUpMetadata {
   constructor({ position, payload }: GroupCheckpoint) {
     const { here: _here, removed: _removed, ...state } = payload as MetadataState & AdminCheckpointPayload
     this.state = state
-    this.member = memberIdAt(position)
+    this.member = ownMemberId(position)
   }
 
   /** The contexts that should have had a replica on the backed-up node. */

@@ -127,4 +127,4 @@ export type MetadataChange =
     }
 
 /** The variant of `MetadataChange` with the given `kind`. */
-export type ChangeOfKind<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
+export type MetadataChangeOf<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>

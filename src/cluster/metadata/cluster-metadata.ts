@@ -1,7 +1,7 @@
 import { type AccessState, applyAccessChange, EMPTY_ACCESS_STATE } from '../../access/index.js'
 import type { Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ChangeOfKind, MetadataChange } from './change.js'
+import type { MetadataChange, MetadataChangeOf } from './change.js'
 import {
   convertContext,
   createContext,
@@ -248,7 +248,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
 
 function withInitialContexts(
   state: MetadataState,
-  { contexts = [], dcbContexts = [] }: ChangeOfKind<'initialise'>
+  { contexts = [], dcbContexts = [] }: MetadataChangeOf<'initialise'>
 ): MetadataState {
   return contexts.reduce(
     (before, name) =>

@@ -1,6 +1,6 @@
 import { removeContextGrants } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ChangeOfKind } from './change.js'
+import type { MetadataChangeOf } from './change.js'
 import { checkNotInternal, createGroup } from './group-changes.js'
 import { replaceItem, sortedByName } from './members.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
@@ -12,7 +12,10 @@ const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
 
 /** Creates a context, and its replication group if needed. Throws AXONIQ-1304 if the context already exists. */
-export function createContext(state: MetadataState, change: ChangeOfKind<'createContext'>): MetadataState {
+export function createContext(
+  state: MetadataState,
+  change: MetadataChangeOf<'createContext'>
+): MetadataState {
   const { name, replicationGroup, follows, firstStore, atMs = 0 } = change
   if (!state.initialised)
     throw new ServerError(
@@ -30,7 +33,7 @@ export function createContext(state: MetadataState, change: ChangeOfKind<'create
 /** Sets the given properties of a context, and leaves the others unchanged. */
 export function updateContext(
   state: MetadataState,
-  { name, metaData }: ChangeOfKind<'updateContext'>
+  { name, metaData }: MetadataChangeOf<'updateContext'>
 ): MetadataState {
   const record = findContext(state, name)
   return withUpdate(state, record, { metaData: { ...record.metaData, ...metaData } })
@@ -39,7 +42,7 @@ export function updateContext(
 /** Converts a context to a DCB context. This is irreversible. */
 export function convertContext(
   state: MetadataState,
-  { name }: ChangeOfKind<'convertContext'>
+  { name }: MetadataChangeOf<'convertContext'>
 ): MetadataState {
   return withUpdate(state, findContext(state, name), { dcb: true })
 }
@@ -47,7 +50,7 @@ export function convertContext(
 /** Turns automatic load balancing on or off for an event processor. */
 export function setAutoBalancing(
   state: MetadataState,
-  change: ChangeOfKind<'balanceProcessor'>
+  change: MetadataChangeOf<'balanceProcessor'>
 ): MetadataState {
   const { name, tokenStoreIdentifier, isBalanced } = change
   const record = findContext(state, change.context)
@@ -67,7 +70,7 @@ export function setAutoBalancing(
 /** Deletes a context and the roles granted in it. An implicitly created replication group is deleted with its last context. */
 export function deleteContext(
   state: MetadataState,
-  { name, preserve }: ChangeOfKind<'deleteContext'>
+  { name, preserve }: MetadataChangeOf<'deleteContext'>
 ): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
@@ -80,7 +83,10 @@ export function deleteContext(
 }
 
 /** Replaces a context with a new, empty one of the same name. */
-export function purgeContext(state: MetadataState, { name }: ChangeOfKind<'purgeContext'>): MetadataState {
+export function purgeContext(
+  state: MetadataState,
+  { name }: MetadataChangeOf<'purgeContext'>
+): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
   return addContext({ ...withPreservedReplicas(state, [removed]), contexts }, removed)
@@ -104,7 +110,7 @@ function withUpdate(
 /** Creates the context's replication group if needed. Otherwise `roles` is ignored rather than rejected, as scripts always send it. */
 function withGroupFor(
   state: MetadataState,
-  { replicationGroup: name, roles = [], atMs = 0 }: ChangeOfKind<'createContext'>
+  { replicationGroup: name, roles = [], atMs = 0 }: MetadataChangeOf<'createContext'>
 ): MetadataState {
   if (state.groups.some(group => group.name === name)) return state
   if (state.nodes.length === 0) {

@@ -1,6 +1,6 @@
 import { removeContextGrants } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ChangeOfKind } from './change.js'
+import type { MetadataChangeOf } from './change.js'
 import {
   checkInitialMembers,
   checkNotLastPrimary,
@@ -20,7 +20,7 @@ import type { GroupRecord, MetadataState } from './records.js'
 /** Creates a replication group and assigns ids to its members. Throws AXONIQ-1305 if the group already exists. */
 export function createGroup(
   state: MetadataState,
-  { name, roles, atMs }: Omit<ChangeOfKind<'createGroup'>, 'kind'>,
+  { name, roles, atMs }: Omit<MetadataChangeOf<'createGroup'>, 'kind'>,
   isImplicit = false
 ): MetadataState {
   checkName(name)
@@ -36,7 +36,7 @@ export function createGroup(
 /** Deletes a replication group, its contexts, and the roles granted in them. */
 export function deleteGroup(
   state: MetadataState,
-  { name, preserve }: ChangeOfKind<'deleteGroup'>
+  { name, preserve }: MetadataChangeOf<'deleteGroup'>
 ): MetadataState {
   checkNotInternal(name)
   const group = findGroup(state, name)
@@ -54,7 +54,7 @@ export function deleteGroup(
 /** Adds a node to a replication group, or changes its role. Throws AXONIQ-2310 if that would demote the last primary. */
 export function setMember(
   state: MetadataState,
-  { group: name, node, role: desired, atMs }: ChangeOfKind<'setMember'>
+  { group: name, node, role: desired, atMs }: MetadataChangeOf<'setMember'>
 ): MetadataState {
   const group = findGroup(state, name)
   const role = checkRole(desired)
@@ -78,7 +78,7 @@ export function setMember(
 /** Removes a node from a replication group. Throws AXONIQ-2307 if it is not a member, and AXONIQ-2310 if it is the last primary. */
 export function removeMember(
   state: MetadataState,
-  { group: name, node, atMs, preserve }: ChangeOfKind<'removeMember'>
+  { group: name, node, atMs, preserve }: MetadataChangeOf<'removeMember'>
 ): MetadataState {
   const group = findGroup(state, name)
   requireNode(state, node)

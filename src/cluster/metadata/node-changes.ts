@@ -1,7 +1,7 @@
 import { removeContextGrants } from '../../access/index.js'
 import { formatAddress, isSameHost } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ChangeOfKind } from './change.js'
+import type { MetadataChangeOf } from './change.js'
 import {
   checkNotLastPrimary,
   replaceItem,
@@ -28,7 +28,7 @@ const PORT_MAX = 65_535
 /** Marks the cluster as initialised, and records its id and first node if the change includes them. */
 export function initialiseMetadata(
   state: MetadataState,
-  { cluster, node }: ChangeOfKind<'initialise'>
+  { cluster, node }: MetadataChangeOf<'initialise'>
 ): MetadataState {
   const initialised = { ...state, initialised: true }
   return cluster === undefined || node === undefined ? initialised : adopt(initialised, cluster, node)
@@ -37,7 +37,7 @@ export function initialiseMetadata(
 /** Records the cluster id and the only node, unless the metadata already has node records. */
 export function addMissingNodeRecord(
   state: MetadataState,
-  { cluster, node }: ChangeOfKind<'adoptNode'>
+  { cluster, node }: MetadataChangeOf<'adoptNode'>
 ): MetadataState {
   return state.nodes.length > 0 ? state : adopt(state, cluster, node)
 }
@@ -58,7 +58,7 @@ function adopt(state: MetadataState, cluster: string, node: NodeDescription): Me
  * Adds a node to the cluster and to all requested groups in a single, idempotent change. If a known node returns with a different disk, it
  * keeps its roles but gets new member ids. It has lost the votes that it cast, and the entries that it acknowledged, under the old ids.
  */
-export function registerNode(state: MetadataState, change: ChangeOfKind<'registerNode'>): MetadataState {
+export function registerNode(state: MetadataState, change: MetadataChangeOf<'registerNode'>): MetadataState {
   const { node, contexts, atMs } = change
   checkDescription(node)
   const existing = state.nodes.find(({ name }) => name === node.name)
@@ -82,7 +82,7 @@ export function registerNode(state: MetadataState, change: ChangeOfKind<'registe
 /** Updates a node's record. Throws AXONIQ-2500 if the name or internal address changes, unless this is the cluster's only node. */
 export function updateNodeRecord(
   state: MetadataState,
-  { name, node }: ChangeOfKind<'describeNode'>
+  { name, node }: MetadataChangeOf<'describeNode'>
 ): MetadataState {
   checkDescription(node)
   const existing = state.nodes.find(other => other.name === name) ?? requireNode(state, name)
@@ -99,7 +99,7 @@ export function updateNodeRecord(
  */
 export function moveNode(
   state: MetadataState,
-  { member, name, internalHost, internalPort }: ChangeOfKind<'moveNode'>
+  { member, name, internalHost, internalPort }: MetadataChangeOf<'moveNode'>
 ): MetadataState {
   const existing = state.nodes.find(node => node.member === member)
   if (existing === undefined) throw new ServerError('AXONIQ-1301', `${name} is no longer in this cluster`)
@@ -128,7 +128,7 @@ function withNode(state: MetadataState, existing: NodeRecord, changed: NodeRecor
 /** Removes a node from all groups at once. `pruneRemovedNodes` deletes its record once the removal has taken effect everywhere. */
 export function unregisterNode(
   state: MetadataState,
-  { name, atMs }: ChangeOfKind<'unregisterNode'>
+  { name, atMs }: MetadataChangeOf<'unregisterNode'>
 ): MetadataState {
   const existing = requireNode(state, name)
   for (const group of state.groups) checkNotLastPrimary(group, name)
@@ -156,7 +156,7 @@ export function unregisterNode(
  */
 export function recoverFromQuorumLoss(
   state: MetadataState,
-  { cluster, member, node: ownName, copies = {}, recovery }: ChangeOfKind<'continueAlone'>
+  { cluster, member, node: ownName, copies = {}, recovery }: MetadataChangeOf<'continueAlone'>
 ): MetadataState {
   // Fall back to the name. A survivor that has just received a new id may not have the log entry that assigned the id.
   const survivor =

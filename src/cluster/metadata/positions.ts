@@ -30,7 +30,7 @@ export function initialMembership({ founders }: ContextRecord, { id }: Member): 
 }
 
 /** Returns the position with this node's member id replaced. The new member is not in the group yet, and waits for a leader to add it. */
-export function withMemberId(position: GroupPosition, id: number): GroupPosition {
+export function withOwnMemberId(position: GroupPosition, id: number): GroupPosition {
   return { ...position, membership: { ...position.membership!, self: id } }
 }
 
@@ -51,12 +51,12 @@ export function withSoleMember(
 }
 
 /** Returns whether the group's membership at this position includes this node's member id. */
-export function includesSelf({ membership }: GroupPosition): boolean {
+export function includesThisNode({ membership }: GroupPosition): boolean {
   return membership?.members.some(({ id }) => id === membership.self) ?? false
 }
 
 /** Returns this node's member id at a checkpoint. This is the only source of the id if a corrupt log prevents the group from running. */
-export function memberIdAt(position: GroupPosition | undefined): number | undefined {
+export function ownMemberId(position: GroupPosition | undefined): number | undefined {
   return position?.membership?.self
 }
 
@@ -65,6 +65,6 @@ export function memberIdAt(position: GroupPosition | undefined): number | undefi
  * journal, and member ids only increase. A member id below the `_admin` id therefore belongs to an earlier journal.
  */
 export function predatesJournalLoss(position: GroupPosition, idInAdmin: number | undefined): boolean {
-  const id = memberIdAt(position)
+  const id = ownMemberId(position)
   return id !== undefined && idInAdmin !== undefined && id < idInAdmin
 }

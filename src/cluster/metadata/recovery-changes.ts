@@ -1,5 +1,5 @@
 import { ServerError } from '../../wire/index.js'
-import type { ChangeOfKind } from './change.js'
+import type { MetadataChangeOf } from './change.js'
 import { DELETES_LAST_COPY_PROPERTY } from './context-properties.js'
 import { findGroup, replaceItem, requireNode, sortedByName, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
@@ -13,7 +13,7 @@ const RECOVERIES_MAX = 20
  */
 export function recoverContexts(
   state: MetadataState,
-  { group: name, node, member, recovery }: ChangeOfKind<'continueContexts'>
+  { group: name, node, member, recovery }: MetadataChangeOf<'continueContexts'>
 ): MetadataState {
   requireNode(state, node)
   const group = findGroup(state, name)

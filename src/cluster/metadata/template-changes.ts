@@ -1,4 +1,4 @@
-import type { ChangeOfKind } from './change.js'
+import type { MetadataChangeOf } from './change.js'
 import { createContext } from './context-changes.js'
 import { createGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT } from './names.js'
@@ -10,7 +10,7 @@ import type { MetadataState, PlannedRole } from './records.js'
  */
 export function applyTemplate(
   empty: MetadataState,
-  { cluster, node, template }: ChangeOfKind<'applyTemplate'>
+  { cluster, node, template }: MetadataChangeOf<'applyTemplate'>
 ): MetadataState {
   let state = initialiseMetadata(empty, { kind: 'initialise', cluster, node })
   const planned: PlannedRole[] = []
@@ -28,7 +28,7 @@ export function applyTemplate(
 /** Assigns the template's roles to a node when it first joins. The first planned PRIMARY of a group takes over from the bootstrap node. */
 export function assignPlannedRoles(
   joined: MetadataState,
-  { node, atMs }: ChangeOfKind<'registerNode'>
+  { node, atMs }: MetadataChangeOf<'registerNode'>
 ): MetadataState {
   const { planned } = joined
   if (planned === undefined) return joined

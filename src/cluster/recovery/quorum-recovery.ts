@@ -1,6 +1,6 @@
 import { formatList } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { findGroup } from '../metadata/members.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ContextRecord, RecoveryDecision, RecoveryRecord } from '../metadata/records.js'
@@ -9,7 +9,7 @@ import type { NodeReports } from '../routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from '../rpc/protocol.js'
 import { type RecoveryPreview, recoveryWarnings } from './preview.js'
 
-export interface QuorumRecoveryOptions extends ComponentOptions {
+export interface QuorumRecoveryOptions extends ClusterDeps {
   readonly changes: MetadataWriter
   readonly reports: NodeReports
   readonly replicaSummaries: () => readonly ReplicaSummary[]

@@ -1,10 +1,10 @@
 import type { Member, Membership } from '../../consensus/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextRecord, ContextRecovery } from '../metadata/records.js'
 import { isExcludedByRecovery } from '../metadata/recovery-changes.js'
 import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 
-export interface RecoverReplicaOptions extends ComponentOptions {
+export interface RecoverReplicaOptions extends ClusterDeps {
   readonly orphans: OrphanedReplicas
 }
 

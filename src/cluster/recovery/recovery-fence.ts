@@ -1,6 +1,6 @@
 import { ServerError } from '../../wire/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
 import { type ContextRecovery, type NodeRecord, peerAddress } from '../metadata/records.js'
 import { isExcludedByRecovery } from '../metadata/recovery-changes.js'
 import { ClusterRpc, type RecoveryStatusRequest, type RecoveryStatusResponse } from '../rpc/protocol.js'
@@ -19,7 +19,7 @@ export class RecoveryFence {
   /** The members that reported being in a different cluster when they were last polled. */
   otherClusterNodes: readonly string[] = []
 
-  constructor(private readonly options: ComponentOptions) {}
+  constructor(private readonly options: ClusterDeps) {}
 
   /** Throws AXONIQ-2307 if the cluster was recovered without this node. Waits at most 2 s for unresponsive peers. */
   async open(): Promise<void> {

@@ -1,10 +1,10 @@
 import type { ContextCheckpoint } from '../../eventstore/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextRecord } from '../metadata/records.js'
 import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 import type { ReplicaSummary } from '../rpc/protocol.js'
 
-interface Sources extends ComponentOptions {
+interface Sources extends ClusterDeps {
   readonly orphans: OrphanedReplicas
 }
 

@@ -1,11 +1,11 @@
-import type { OpenedGroup } from '../../consensus/index.js'
+import type { GroupFoundInLog } from '../../consensus/index.js'
 import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { StorageCorruptionError } from '../../storage/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
-import type { NodeServices } from '../metadata/component-options.js'
+import type { NodeServices } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { includesSelf, memberIdAt, predatesJournalLoss, withSoleMember } from '../metadata/positions.js'
+import { includesThisNode, ownMemberId, predatesJournalLoss, withSoleMember } from '../metadata/positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type MetadataState,
@@ -47,8 +47,8 @@ export async function forceSingleNodeCluster(
   const ordered = isJournalLost ? [...groups].sort((a, b) => b - a) : groups
   for (const group of ordered) {
     const position = checkpointer.newest(group)?.position ?? START
-    const hasLog = !isJournalLost && !predatesJournalLoss(position, memberIdAt(admin!.position))
-    const hasState = position.index > 0 || includesSelf(position)
+    const hasLog = !isJournalLost && !predatesJournalLoss(position, ownMemberId(admin!.position))
+    const hasState = position.index > 0 || includesThisNode(position)
     const surviving =
       !hasLog && hasState ? surviveWithoutLog(group, services) : consensus.forceSingleMember(group, position)
     await surviving.catch((error: unknown) => {
@@ -96,10 +96,10 @@ export async function assignNewClusterId(
 }
 
 /** Describes the open Raft logs of a running node. The result has the same format as that of `EventStore.openLog` at startup. */
-export function describeOpenedGroups(
+export function describeGroupsInLog(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: NodeServices
-): OpenedGroup[] {
+): GroupFoundInLog[] {
   const { corruptContexts, checkpointer, integrity } = eventStore
   // Do not mark the log as corrupt if only event files are corrupt. That would prevent the replica from being reopened and repaired.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
@@ -133,7 +133,7 @@ function undesiredReplicas(
   checkpointer: EventStore['checkpointer']
 ): [group: number, member: number][] {
   return metadata.contexts.flatMap(record => {
-    const id = memberIdAt(checkpointer.newest(record.group)?.position)
+    const id = ownMemberId(checkpointer.newest(record.group)?.position)
     if (id === undefined || checkpointer.isBeingRemoved(record.group)) return []
     const isDesired = metadata.membersOf(record).some(member => member.id === id && storesEvents(member.role))
     return isDesired ? [] : [[record.group, id]]
@@ -147,7 +147,7 @@ function undesiredReplicas(
 function surviveWithoutLog(group: number, { eventStore, describe }: NodeServices): Promise<void> {
   const { position, payload } = eventStore.checkpointer.newest(group)!
   const alone = withSoleMember(position, {
-    id: memberIdAt(position) ?? BOOTSTRAP_MEMBER_ID,
+    id: ownMemberId(position) ?? BOOTSTRAP_MEMBER_ID,
     node: describe().name
   })
   return eventStore.checkpointer.put(group, { position: alone, payload }, [])

@@ -12,14 +12,14 @@ import {
 import { MISSING_FILE_REASON, type TokenRange } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { IntegrityReport } from '../rpc/protocol.js'
 import type { RemoteSegmentReader } from '../tiering/remote-segment-reader.js'
 import type { ContextKey } from '../tiering/replica-view.js'
 import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
-export interface ClusterRepairOptions extends ComponentOptions {
+export interface ClusterRepairOptions extends ClusterDeps {
   /** Returns the connected nodes that report a replica of a group. */
   readonly runningOn: (group: number) => readonly string[]
   readonly findSummaries: RemoteSegmentReader['findSummaries']

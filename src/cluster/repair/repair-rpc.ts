@@ -9,7 +9,7 @@ import {
 } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextKey } from '../tiering/replica-view.js'
 
 interface SourceName extends ContextKey {
@@ -132,7 +132,7 @@ export class PeerRecordSource implements RecordSource {
 }
 
 /** Implements the RPCs that `PeerRecordSource` calls. They work without a leader, and even if the replica is closed. */
-export function repairMethods({ eventStore, consensus }: ComponentOptions): GrpcMethod[] {
+export function repairMethods({ eventStore, consensus }: ClusterDeps): GrpcMethod[] {
   const { integrity } = eventStore
   const method = <Request extends SourceName, Response>(
     rpc: RpcMethod<Request, Response>,

@@ -1,8 +1,8 @@
 import type { Member } from '../../consensus/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextRecord } from '../metadata/records.js'
 
-export interface FirstElectionOptions extends ComponentOptions {
+export interface FirstElectionOptions extends ClusterDeps {
   readonly isStopped: () => boolean
 }
 

@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { TransactionStamp } from '../../storage/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { TransactionHeader } from '../../storage/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextRecord } from '../metadata/records.js'
 import { ClusterRpc, type TransactionLookupResponse } from '../rpc/protocol.js'
 
-export interface LeaderHistoryOptions extends ComponentOptions {
+export interface LeaderHistoryOptions extends ClusterDeps {
   readonly leaderOf: (group: number) => string | undefined
 }
 
 /** How a local store's history relates to the leader's. `unknown` means that retention has removed one of the transactions to compare. */
-export type HistoryRelation = 'contained' | 'longer' | 'different' | 'unknown'
+export type HistoryComparison = 'contained' | 'longer' | 'different' | 'unknown'
 
 /** Fetches the leader's transaction at a token. Throws if the context has no leader, and rejects if the leader does not respond. */
 export function queryLeaderHistory(
@@ -26,8 +26,8 @@ export function queryLeaderHistory(
 export function compareWithLeader(
   { nextToken, stamp }: TransactionLookupResponse,
   token: number,
-  last: TransactionStamp | undefined
-): HistoryRelation {
+  last: TransactionHeader | undefined
+): HistoryComparison {
   if (token < 0) return 'contained'
   if (token >= nextToken) return 'longer'
   if (stamp === undefined || last === undefined) return 'unknown'

@@ -1,10 +1,10 @@
 import assert from 'node:assert'
-import type { Member, OpenedGroup } from '../../consensus/index.js'
+import type { GroupFoundInLog, Member } from '../../consensus/index.js'
 import type { QuarantineReason } from '../../eventstore/index.js'
 import { DelayedTask, KeyedQueue, reasonOf, sleep } from '../../kernel/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { initialMembership, memberIdAt } from '../metadata/positions.js'
+import { initialMembership, ownMemberId } from '../metadata/positions.js'
 import { type ContextRecord, peerAddress } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
 import {
@@ -20,7 +20,7 @@ import type { PreservedStoreVerifier } from './preserved/store-verifier.js'
 import { isMemberRemoved } from './removal-checker.js'
 import { UnclaimedDirectories } from './unclaimed-directories.js'
 
-export interface LocalReplicasOptions extends ComponentOptions, Pick<ReplicaObservationSources, 'isFenced'> {
+export interface LocalReplicasOptions extends ClusterDeps, Pick<ReplicaObservationSources, 'isFenced'> {
   /** Returns this node's name in the metadata. Undefined if the node has no record, or has lost its journal and awaits a new id. */
   readonly ownName: () => string | undefined
   readonly orphans: OrphanedReplicas
@@ -123,7 +123,7 @@ export class LocalReplicas {
   }
 
   /** Scans the checkpoints, logs and directories on this node for replicas, without modifying them. */
-  async discover(logs: readonly OpenedGroup[]): Promise<void> {
+  async discover(logs: readonly GroupFoundInLog[]): Promise<void> {
     const { eventStore, metadata, orphans } = this.options
     const { checkpointer } = eventStore
     const corruptions = new Map(logs.map(({ group, corruption }) => [group, corruption]))
@@ -247,7 +247,7 @@ export class LocalReplicas {
   /** Returns this node's member id in a group. Tries the running group first and then the checkpoint. Undefined if neither has an id. */
   #ownIdIn(group: number): number | undefined {
     const { consensus, eventStore } = this.options
-    return consensus.membershipOf(group)?.self ?? memberIdAt(eventStore.checkpointer.newest(group)?.position)
+    return consensus.membershipOf(group)?.self ?? ownMemberId(eventStore.checkpointer.newest(group)?.position)
   }
 
   #needsConversion(id: number): boolean {

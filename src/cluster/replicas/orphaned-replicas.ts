@@ -1,6 +1,11 @@
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { QuarantineReason } from '../../eventstore/index.js'
-import { includesSelf, predatesJournalLoss, withMemberId, withSoleMember } from '../metadata/positions.js'
+import {
+  includesThisNode,
+  predatesJournalLoss,
+  withOwnMemberId,
+  withSoleMember
+} from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
@@ -35,7 +40,7 @@ export class OrphanedReplicas {
     const position = this.#positionOf(group)!
     const isOne = (members: readonly Member[]) =>
       members.filter(({ role }) => storesEvents(role)).length === 1
-    return includesSelf(position) && isOne(position.membership!.members) && isOne(desired)
+    return includesThisNode(position) && isOne(position.membership!.members) && isOne(desired)
   }
 
   /**
@@ -68,7 +73,7 @@ export class OrphanedReplicas {
     if (role === 'SECONDARY') await eventStore.files.requireMounted(record)
     if (await this.#hasForked(record)) return 'superseded'
     await consensus.recoveredLog.resumeAt(record.group, position)
-    await eventStore.openContext({ ...record, resumeAt: withMemberId(position, id) })
+    await eventStore.openContext({ ...record, resumeAt: withOwnMemberId(position, id) })
     return eventStore.corruptContexts.has(record.name) ? 'removed' : undefined
   }
 

@@ -1,5 +1,5 @@
 import type { Consensus } from '../../consensus/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { BOOTSTRAP_MEMBER_ID } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
@@ -15,7 +15,7 @@ export async function isMemberRemoved(
     consensus,
     rpc,
     connected
-  }: Pick<ComponentOptions, 'rpc' | 'connected'> & { readonly consensus: Pick<Consensus, 'status'> }
+  }: Pick<ClusterDeps, 'rpc' | 'connected'> & { readonly consensus: Pick<Consensus, 'status'> }
 ): Promise<boolean> {
   if (consensus.status(group)?.role === 'removed') return true
   const responses = await Promise.all(

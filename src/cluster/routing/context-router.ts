@@ -6,12 +6,12 @@ import {
   unknownContextError
 } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface ContextRouterOptions extends ComponentOptions {
+export interface ContextRouterOptions extends ClusterDeps {
   /** This node's name in the metadata. After a rename, it remains the old name until the change is recorded. */
   readonly ownName: () => string | undefined
   readonly local: { has(context: string): boolean }

@@ -1,5 +1,5 @@
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextRecord } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
@@ -14,7 +14,7 @@ const RETRY_MS = 50
 export async function transferLeadership(
   { name, group }: ContextRecord,
   to: string | undefined,
-  options: ComponentOptions & { readonly reports: NodeReports }
+  options: ClusterDeps & { readonly reports: NodeReports }
 ): Promise<string> {
   const { node, consensus, reports, rpc, connected, clock, waitForLeaderMs } = options
   const deadlineMs = clock.monotonicMs() + waitForLeaderMs

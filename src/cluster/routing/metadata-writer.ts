@@ -2,14 +2,14 @@ import { formatList, sleep } from '../../kernel/index.js'
 import { NodeCallError } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from '../metadata/change.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
 import { findContextUnableToElectFirstLeader } from '../metadata/first-quorum.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface MetadataWriterOptions extends ComponentOptions {
+export interface MetadataWriterOptions extends ClusterDeps {
   readonly reports: NodeReports
 }
 

@@ -1,6 +1,6 @@
 import { BOOTSTRAP_TERM, type GroupStatus } from '../../consensus/index.js'
 import { DelayedTask, type Timer } from '../../kernel/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { FirstElectionState } from '../metadata/first-quorum.js'
 import {
@@ -20,7 +20,7 @@ interface FollowerLag {
   readonly behindMs: number
 }
 
-export interface NodeReportsOptions extends ComponentOptions {
+export interface NodeReportsOptions extends ClusterDeps {
   /** Returns what a group's pending membership change is waiting for, if this node is its leader. */
   readonly waitsFor: (group: number) => string | undefined
   /** Returns the lag of the other members of a group that this node leads. */

@@ -1,7 +1,7 @@
 import type { Fork, GroupRole } from '../../consensus/index.js'
 import type { RecoverableEvents } from '../../eventstore/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
-import type { TokenRange, TransactionStamp } from '../../storage/index.js'
+import type { TokenRange, TransactionHeader } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
 import type { ContextRecovery, NodeDescription } from '../metadata/records.js'
 
@@ -108,7 +108,7 @@ export interface AttestRequest {
   readonly from: number
   readonly to: number
   /** The caller's transaction that ends at `to`. If given, the responding node compares it with its own transaction at that token. */
-  readonly last: TransactionStamp | undefined
+  readonly last: TransactionHeader | undefined
   /** The half-open token ranges for which the caller has only placeholders. */
   readonly placeholders?: readonly TokenRange[]
 }
@@ -184,7 +184,7 @@ export interface TransactionLookupRequest {
 export interface TransactionLookupResponse {
   readonly nextToken: number
   /** Identifies the transaction. Absent if the node does not have that event. */
-  readonly stamp?: TransactionStamp | undefined
+  readonly stamp?: TransactionHeader | undefined
 }
 
 /** A preserved store that is being verified or has been rejected. Meanwhile, the node that holds it cannot join the context. */

@@ -1,7 +1,7 @@
 import { SingleFlight } from '../../kernel/index.js'
 import { defineRpc, rpcHandler } from '../../peers/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import {
   type ClockOffset,
   type ClockReading,
@@ -47,7 +47,7 @@ export class ClusterClock {
   readonly #reading = new SingleFlight()
   #outliers = ''
 
-  constructor(private readonly options: ComponentOptions) {
+  constructor(private readonly options: ClusterDeps) {
     this.method = rpcHandler(TIME, () => options.clock.now())
   }
 

@@ -1,6 +1,6 @@
 import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { DELETED_EVENTS_PROPERTY, type RetentionPolicy } from '../metadata/context-properties.js'
 import type { ClusterClock } from './cluster-clock.js'
 import { type DeletionStep, planDeletion, stabilityWindowMs } from './deletion-plan.js'
@@ -37,7 +37,7 @@ export class DeletionRound {
   #hasMarked = false
 
   constructor(
-    private readonly options: ComponentOptions,
+    private readonly options: ClusterDeps,
     private readonly input: DeletionRoundInput
   ) {
     this.#retentionMs = input.policy.deletes ? input.policy.retentionMs : Number.POSITIVE_INFINITY

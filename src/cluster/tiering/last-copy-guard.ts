@@ -1,5 +1,5 @@
 import type { Member } from '../../consensus/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { countOldEvents, departingMembers, mayHoldLastCopy } from './inventory.js'
@@ -22,7 +22,7 @@ export class LastCopyGuard {
   /** The number of old events counted by the last inventory query, by store. */
   readonly #oldEventsHeld = new WeakMap<object, number>()
 
-  constructor(private readonly options: ComponentOptions) {}
+  constructor(private readonly options: ClusterDeps) {}
 
   /** Returns the departing members that must stay for now. Never blocks: without a recent inventory, it returns all departing members. */
   lastCopyHolders(record: ContextRecord, actual: readonly Member[]): Member[] {

@@ -4,7 +4,7 @@ import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/in
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ReplicaInventory } from './inventory.js'
 import { type ContextKey, ReplicaView } from './replica-view.js'
 
@@ -51,7 +51,7 @@ export const ReplicaRpc = {
 }
 
 /** Implements the methods of `ReplicaRpc`. */
-export function replicaMethods(options: ComponentOptions): GrpcMethod[] {
+export function replicaMethods(options: ClusterDeps): GrpcMethod[] {
   return [
     method(ReplicaRpc.read, async request => {
       const { name, summary, position, length } = request
@@ -110,7 +110,7 @@ async function summaryFor(
  * Throws if the event volume may be unmounted. An empty context can open even on a bare mount point. Events offloaded to this node would
  * then be hidden as soon as the volume is mounted.
  */
-async function requireVolume({ metadata, eventStore }: ComponentOptions): Promise<void> {
+async function requireVolume({ metadata, eventStore }: ClusterDeps): Promise<void> {
   for (const name of eventStore.corruptContexts.keys()) {
     const record = metadata().find(name)
     if (record !== undefined && (await eventStore.lacksDirectory(record)))
@@ -120,7 +120,7 @@ async function requireVolume({ metadata, eventStore }: ComponentOptions): Promis
   }
 }
 
-function runningReplica(options: ComponentOptions, context: ContextKey): ReplicaView {
+function runningReplica(options: ClusterDeps, context: ContextKey): ReplicaView {
   const replica = ReplicaView.of(options, context)
   if (replica === undefined) throw new Error('the context is not running on that node')
   return replica

@@ -8,7 +8,7 @@ import {
   transformationFeature
 } from '../../eventstore/index.js'
 import type { SegmentSummary } from '../../storage/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { ContextRecord, GroupRecord } from '../metadata/records.js'
 import type { ReplicaInventory } from './inventory.js'
@@ -22,7 +22,7 @@ export class ReplicaView {
   readonly transformations: TransformationProgress
 
   private constructor(
-    private readonly options: ComponentOptions,
+    private readonly options: ClusterDeps,
     readonly record: ContextRecord,
     readonly store: ContextStore,
     readonly membership: Membership
@@ -34,7 +34,7 @@ export class ReplicaView {
   }
 
   /** Returns a view of the local replica, or undefined if the context is not running on this node. */
-  static of(options: ComponentOptions, { name, group }: ContextKey): ReplicaView | undefined {
+  static of(options: ClusterDeps, { name, group }: ContextKey): ReplicaView | undefined {
     const record = options.metadata().find(name)
     const store = options.eventStore.find({ name, group })
     const membership = options.consensus.membershipOf(group)

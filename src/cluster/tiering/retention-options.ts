@@ -1,6 +1,6 @@
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 
-export interface RetentionOptions extends ComponentOptions {
+export interface RetentionOptions extends ClusterDeps {
   /** The default retention time of contexts that have a SECONDARY (`axoniq.axonserver.event.retention-time`). Unlimited if absent. */
   readonly retentionMs?: number
   /** How long a read of offloaded events waits for a source (`myelin.event.secondary-timeout`). */

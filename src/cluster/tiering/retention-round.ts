@@ -1,7 +1,7 @@
 import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
-import type { ComponentOptions } from '../metadata/component-options.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { RetentionPolicy } from '../metadata/context-properties.js'
 import { ReplicaRpc } from './replica-rpc.js'
 import type { ReplicaView } from './replica-view.js'
@@ -14,7 +14,7 @@ const SEGMENTS_MAX = 64
  */
 export class RetentionRound {
   constructor(
-    private readonly options: ComponentOptions,
+    private readonly options: ClusterDeps,
     private readonly replica: ReplicaView
   ) {}
 

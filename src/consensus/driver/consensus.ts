@@ -30,7 +30,7 @@ import { Ticker } from './scheduling/ticker.js'
 import { createSharedResources, type SharedResources } from './shared.js'
 
 /** A group found in the log at startup. */
-export interface OpenedGroup {
+export interface GroupFoundInLog {
   readonly group: number
   readonly lastIndex: number
   /** Describes the corruption in the group's log, if any. */
@@ -100,10 +100,10 @@ export class Consensus {
   }
 
   /** Opens and recovers the log. `checkpoints` maps each group to the position of its last checkpoint. */
-  async open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<OpenedGroup[]> {
+  async open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<GroupFoundInLog[]> {
     const recovered = await this.options.log.open(checkpoints)
     return recovered.map(
-      ({ group, lastIndex, corruption }): OpenedGroup =>
+      ({ group, lastIndex, corruption }): GroupFoundInLog =>
         corruption === undefined ? { group, lastIndex } : { group, lastIndex, corruption }
     )
   }

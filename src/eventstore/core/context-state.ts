@@ -14,7 +14,7 @@ import { quarantineFiles } from './removal/quarantine.js'
 import { initialKeySpace } from './state/keys.js'
 import { SegmentFlusher } from './state/segment-flusher.js'
 import { StateOverlay } from './state/state-overlay.js'
-import type { ContextCheckpoint, SavedFeatures } from './state-schema.js'
+import type { ContextCheckpoint, FeatureCheckpoints } from './state-schema.js'
 
 /**
  * The replicated state of one context: its events and their index, its keys, and the state of each feature. The state changes only in
@@ -213,7 +213,7 @@ export class ContextState implements StateServices {
     await this.#flush.close()
   }
 
-  async #openFeatures(saved: SavedFeatures): Promise<void> {
+  async #openFeatures(saved: FeatureCheckpoints): Promise<void> {
     for (const feature of this.features.all) {
       const state = await feature.open(this, saved[feature.name], this.#states.depsOf(feature))
       this.#states.add(feature, state)

@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import type { OpenedGroup } from '../../consensus/index.js'
+import type { GroupFoundInLog } from '../../consensus/index.js'
 import { token } from '../../kernel/index.js'
 import {
   CheckpointChain,
@@ -147,7 +147,7 @@ export class EventStore {
   }
 
   /** Opens the log, and verifies that it belongs to the state store. */
-  async openLog(): Promise<readonly OpenedGroup[]> {
+  async openLog(): Promise<readonly GroupFoundInLog[]> {
     const { sequencer } = this.deps
     const opened = await sequencer.open(this.checkpointer.positions())
     const { recoveredLog } = sequencer

@@ -2,10 +2,10 @@ import assert from 'node:assert'
 import type { SegmentDirectory } from '../../storage/index.js'
 import type { Feature, FeatureState } from './feature.js'
 import { KeyKind } from './state/keys.js'
-import type { SavedFeatures, StateSchema } from './state-schema.js'
+import type { FeatureCheckpoints, StateSchema } from './state-schema.js'
 
 /** A feature together with its options and dependencies. */
-export interface WiredFeature {
+export interface ConfiguredFeature {
   readonly feature: Feature
   readonly options: unknown
   /** The features that `feature` depends on, keyed by their names in its `deps`. */
@@ -26,10 +26,10 @@ type ApiProviders<Deps> = {
  * Binds each dependency of a feature to a provider. The provider of `options` is a plain value, and every other provider is a feature. The
  * dependent feature's state receives the provider's state, and its API receives the provider's API. The compiler checks both.
  */
-export function wireFeature<State extends FeatureState<Saved>, Api, Saved, StateDeps, ApiDeps>(
+export function configureFeature<State extends FeatureState<Saved>, Api, Saved, StateDeps, ApiDeps>(
   feature: Feature<State, Api, Saved, StateDeps, ApiDeps>,
   providers: NoInfer<StateProviders<StateDeps> & ApiProviders<ApiDeps>>
-): WiredFeature {
+): ConfiguredFeature {
   const { options, ...uses } = providers as Record<string, Feature>
   return { feature, options, uses }
 }
@@ -54,7 +54,7 @@ export class FeatureSet implements StateSchema {
   readonly keyKinds: readonly number[]
   readonly eventKeyKinds: readonly number[]
 
-  constructor(private readonly wired: readonly WiredFeature[]) {
+  constructor(private readonly wired: readonly ConfiguredFeature[]) {
     const all = wired.map(({ feature }) => feature)
     const keyKinds = [{ keyKinds: KeyKind }, ...all].flatMap(({ keyKinds = {} }) =>
       Object.values<number>(keyKinds)
@@ -81,18 +81,18 @@ export class FeatureSet implements StateSchema {
     return new FeatureInstances(this.wired)
   }
 
-  savedFeatures(from: SavedFeatures | undefined): SavedFeatures {
+  savedFeatures(from: FeatureCheckpoints | undefined): FeatureCheckpoints {
     return Object.fromEntries(this.all.map(({ name, initial }) => [name, from?.[name] ?? initial]))
   }
 
-  firstToken(checkpoint: SavedFeatures | undefined): number {
+  firstToken(checkpoint: FeatureCheckpoints | undefined): number {
     let token = 0
     for (const { name, initial, firstToken } of this.all)
       token = Math.max(token, firstToken?.(checkpoint?.[name] ?? initial) ?? 0)
     return token
   }
 
-  manifestFormat(checkpoint: SavedFeatures): number {
+  manifestFormat(checkpoint: FeatureCheckpoints): number {
     const saved = this.all.filter(({ name }) => checkpoint[name] !== undefined)
     return Math.max(0, ...saved.map(({ manifestFormat = 0 }) => manifestFormat))
   }
@@ -108,7 +108,7 @@ export class FeatureInstances<T> {
   readonly #byName = new Map<string, T>()
   readonly #deps: Record<string, unknown>[]
 
-  constructor(private readonly wired: readonly WiredFeature[]) {
+  constructor(private readonly wired: readonly ConfiguredFeature[]) {
     this.#deps = wired.map(({ options }) => ({ options }))
   }
 

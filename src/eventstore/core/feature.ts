@@ -26,7 +26,7 @@ import type { ContextCheckpoint } from './state-schema.js'
  * per context. Its `State` is replicated, and a state transfer replaces it. Its `Api` lives as long as the context is open.
  *
  * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateDeps` and `ApiDeps` declare the dependencies of the
- * two objects: their `options`, and the states or APIs of other features. See `wireFeature`.
+ * two objects: their `options`, and the states or APIs of other features. See `configureFeature`.
  */
 export interface Feature<
   State = FeatureState<unknown>,

@@ -1,4 +1,4 @@
-import type { CommittedEntry, GroupPosition, OpenedGroup, StateMachine } from '../../consensus/index.js'
+import type { CommittedEntry, GroupFoundInLog, GroupPosition, StateMachine } from '../../consensus/index.js'
 import { token } from '../../kernel/index.js'
 
 /** The log as found at startup, before any group runs. The event store checks its own files against it. */
@@ -24,7 +24,7 @@ export interface RecoveredLog {
 /** Orders proposals and delivers committed entries to the state machines. `src/consensus` implements it with Raft. */
 export interface Sequencer {
   /** Opens the log. `checkpoints` maps each group to the last log position that its state already includes. */
-  open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<readonly OpenedGroup[]>
+  open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<readonly GroupFoundInLog[]>
   /** Available once the log is open. Absent in implementations whose log is always consistent with the state. */
   readonly recoveredLog?: RecoveredLog
   /** Replays the log entries after `applied`, then starts accepting proposals. */

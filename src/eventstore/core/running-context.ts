@@ -8,14 +8,14 @@ import {
 } from '../../storage/index.js'
 import type { Checkpointer } from './checkpoint/checkpointer.js'
 import { LOG_START } from './checkpoint/checkpointer.js'
-import { ContextParticipant } from './checkpoint/context-participant.js'
+import { ContextCheckpointer } from './checkpoint/context-checkpointer.js'
 import { ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
 import type { ContextDefinition, ContextOptions } from './event-store-options.js'
 import type { BackgroundServices, LeaderTask } from './feature.js'
 import type { FeatureSet } from './feature-set.js'
 import type { IntegrityManager } from './integrity/integrity-manager.js'
-import { OpenReplicaFiles } from './integrity/open-replica-files.js'
+import { OnlineReplicaFiles } from './integrity/online-replica-files.js'
 import { PreservedState } from './preserved/preserved-state.js'
 import { ReusableSegments } from './preserved/reusable-segments.js'
 import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
@@ -44,8 +44,8 @@ export class RunningContext implements StateMachine {
   readonly featureVersionMax: number
   readonly store: ContextStore
   readonly transfer: ContextTransfer
-  readonly files: OpenReplicaFiles
-  readonly #participant: ContextParticipant
+  readonly files: OnlineReplicaFiles
+  readonly #participant: ContextCheckpointer
   #phase: 'opening' | 'running' | 'stopped' = 'opening'
   #isLeader = false
   /** Whether the next entry is blocked on a corrupt event that was not repaired in time. */
@@ -63,9 +63,9 @@ export class RunningContext implements StateMachine {
     const { definition, checkpointer, features } = options
     this.featureVersionMax = features.featureVersionMax
     this.transfer = new ContextTransfer(this, options)
-    this.#participant = new ContextParticipant(definition.group, state, restored)
+    this.#participant = new ContextCheckpointer(definition.group, state, restored)
     this.store = new ContextStore(state, () => this.#writeRefusal)
-    this.files = new OpenReplicaFiles(definition, this.store, checkpointer)
+    this.files = new OnlineReplicaFiles(definition, this.store, checkpointer)
   }
 
   /** Opens the state as of the last checkpoint, and replays the log entries after it. */

@@ -1,10 +1,10 @@
 import type { SegmentCheckpoint, SegmentDirectory } from '../../storage/index.js'
 
 /** The values that the features have saved in a checkpoint or a transfer manifest, keyed by feature name. */
-export type SavedFeatures = Readonly<Record<string, unknown>>
+export type FeatureCheckpoints = Readonly<Record<string, unknown>>
 
 /** A context's checkpoint payload, without the node-local fields. */
-export interface PortableCheckpoint extends SavedFeatures {
+export interface PortableCheckpoint extends FeatureCheckpoints {
   readonly segments: SegmentCheckpoint
 }
 
@@ -36,11 +36,11 @@ export interface StateSchema {
   /** The key kinds whose values contain events. */
   readonly eventKeyKinds: readonly number[]
   /** Extracts the value of every feature from a checkpoint or a manifest. A missing value defaults to the feature's initial value. */
-  savedFeatures(from: SavedFeatures | undefined): SavedFeatures
+  savedFeatures(from: FeatureCheckpoints | undefined): FeatureCheckpoints
   /** Returns the first retained token as of a checkpoint. Earlier events have been deleted. */
-  firstToken(checkpoint: SavedFeatures | undefined): number
+  firstToken(checkpoint: FeatureCheckpoints | undefined): number
   /** Returns the oldest transfer manifest format that supports a checkpoint's values, or 0 if all formats do. */
-  manifestFormat(checkpoint: SavedFeatures): number
+  manifestFormat(checkpoint: FeatureCheckpoints): number
   /** Deletes the files that features have derived from the event files in a directory. */
   removeFiles(location: SegmentDirectory): Promise<void>
 }

@@ -15,7 +15,7 @@ import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 import { findUnknownKeys } from './unknown-keys.js'
 
 export interface ConfigLoadOptions extends ConfigurationInputs {
-  /** Properties declared by third-party plugins. `collectDeclarations` checks that their names are unique. */
+  /** Properties declared by third-party plugins. `collectPluginProperties` checks that their names are unique. */
   readonly declarations?: readonly PropertyDeclaration[]
 }
 

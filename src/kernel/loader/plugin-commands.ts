@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type ProcessInputs, readInitialConfiguration } from '../configure.js'
+import { type ProcessEnvironment, readInitialConfiguration } from '../configure.js'
 import { readProduct } from '../product.js'
 import { locatePlugin } from './locate-plugin.js'
 import { readPluginPackageJson } from './package-file.js'
@@ -18,7 +18,7 @@ export interface PluginCommandEntry {
 }
 
 /** Lists the CLI commands declared by the packages and directories in `myelin.plugins`, without running any plugin code. */
-export function findPluginCommands(inputs: ProcessInputs): PluginCommandEntry[] {
+export function findPluginCommands(inputs: ProcessEnvironment): PluginCommandEntry[] {
   const { settings } = readInitialConfiguration(inputs)
   const searchPaths = pluginSearchPaths(settings, inputs.cwd)
   return readPluginList(settings.list('myelin.plugins')).entries.flatMap(plugin => {

@@ -9,7 +9,7 @@ interface Claim {
 }
 
 /** Collects the properties that plugins declare. Throws KERNEL_PROPERTY_CLASH if Myelin or another plugin already owns a name. */
-export function collectDeclarations(plugins: readonly Plugin[]): PropertyDeclaration[] {
+export function collectPluginProperties(plugins: readonly Plugin[]): PropertyDeclaration[] {
   rejectSharedOwnership(plugins)
   if (plugins.every(({ config = [] }) => config.length === 0)) return []
   const known = new Map<string, string>(builtInNames().map(name => [normalizeKey(name), 'Myelin']))

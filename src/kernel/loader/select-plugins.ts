@@ -13,7 +13,7 @@ import { loadPlugins, type PluginLoadListener } from './load-plugins.js'
 import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
-import { collectDeclarations } from './property-claims.js'
+import { collectPluginProperties } from './property-claims.js'
 import { selectServiceProviders } from './provider-selection.js'
 
 /** The plugins that will run. They have passed every check that is possible before `register`. */
@@ -64,7 +64,7 @@ export async function selectPlugins(
     providers: choice.providers,
     warnings: advice === undefined ? [] : [advice],
     replaced: choice.replaced,
-    declarations: collectDeclarations(plugins),
+    declarations: collectPluginProperties(plugins),
     infos: plugins.map(plugin => ({
       name: plugin.name,
       version: plugin.version,

@@ -1,7 +1,7 @@
 import { defineRpc, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
-import { LEGACY_ACTIVITY_READERS, type LegacySources } from './legacy-activity.js'
+import { LEGACY_ACTIVITY_READERS, type LegacyActivitySources } from './legacy-activity.js'
 import {
   ACTIVITY_READERS,
   type ActivityKind,
@@ -10,7 +10,7 @@ import {
 } from './node-activity.js'
 
 /** The rows from all nodes, sorted by node name, and the names of the nodes whose rows are missing. */
-export interface ClusterRows<Row> {
+export interface ClusterWideRows<Row> {
   readonly rows: readonly (Row & { readonly node: string })[]
   /** Nodes that are disconnected or did not respond in time. */
   readonly silent: readonly string[]
@@ -23,7 +23,11 @@ export interface ClusterActivityDeps extends ActivitySources {
   readonly served: ServedContexts
   /** Access to the other nodes, or undefined if this node has no peer transport. */
   readonly peers:
-    | { rpc: RpcClient; loads: LegacySources['loads']; clients: LegacySources['remoteClients'] }
+    | {
+        rpc: RpcClient
+        loads: LegacyActivitySources['loads']
+        clients: LegacyActivitySources['remoteClients']
+      }
     | undefined
 }
 
@@ -35,7 +39,7 @@ export class ClusterActivity {
   constructor(private readonly deps: ClusterActivityDeps) {}
 
   /** Collects one list from all nodes. If another node fails, the promise still resolves, and the result names that node as missing. */
-  list<List extends ActivityKind>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
+  list<List extends ActivityKind>(list: List): Promise<ClusterWideRows<ActivityRows[List]>> {
     const { deps } = this
     const { peers } = deps
     return this.gather({
@@ -58,7 +62,7 @@ export class ClusterActivity {
     readonly request: NoInfer<Request>
     readonly own: readonly Row[]
     readonly ofOlder?: (node: string) => Promise<readonly Row[]>
-  }): Promise<ClusterRows<Row>> {
+  }): Promise<ClusterWideRows<Row>> {
     const { method, request, own, ofOlder } = options
     const { node, served, peers } = this.deps
     const { otherNodes, disconnectedNodes } = served

@@ -4,13 +4,13 @@ import {
   type ActivityKind,
   type ActivityRows,
   type ActivitySources,
-  type ListedClient,
+  type ClientListEntry,
   listCommandHandlers,
   listQueryHandlers,
-  toListedClient
+  toClientListEntry
 } from './node-activity.js'
 
-export interface LegacySources extends ActivitySources {
+export interface LegacyActivitySources extends ActivitySources {
   readonly loads: NodeLoads
   readonly remoteClients: RemoteClients
 }
@@ -22,23 +22,23 @@ export interface LegacySources extends ActivitySources {
  */
 export const LEGACY_ACTIVITY_READERS: {
   [List in ActivityKind]?: (
-    sources: LegacySources,
+    sources: LegacyActivitySources,
     node: string
   ) => ActivityRows[List][] | Promise<ActivityRows[List][]>
 } = { clients: reconstructClients, commandHandlers: listCommandHandlers, queryHandlers: listQueryHandlers }
 
 /** Lists an old node's clients. A client without handlers or event processors appears only in the client counts, so its id is made up. */
 async function reconstructClients(
-  { commands, queries, loads, remoteClients }: LegacySources,
+  { commands, queries, loads, remoteClients }: LegacyActivitySources,
   node: string
-): Promise<ListedClient[]> {
+): Promise<ClientListEntry[]> {
   const streams = [
     ...commands.allHandlers(),
     ...[...queries.handledQueries()].map(({ stream }) => stream),
     ...(await remoteClients.reports([node])).reports.map(({ client }) => client)
   ].filter(stream => stream.node === node)
   const byId = new Map(streams.map(stream => [`${stream.context}\n${stream.clientId}`, stream]))
-  const listed = [...byId.values()].map(toListedClient)
+  const listed = [...byId.values()].map(toClientListEntry)
   for (const { context, component: componentName, clients } of loads.countsOf(node)) {
     const named = listed.filter(
       client => client.context === context && client.componentName === componentName

@@ -1,11 +1,11 @@
 import type { MessagingComponents } from '../components.js'
-import type { TimerTable } from '../flow/timer-table.js'
+import type { MessageTimers } from '../flow/message-timers.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRouter } from '../query/query-router.js'
 import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
 
 /** An open client stream, as it appears in a list. */
-export interface ListedStream {
+export interface StreamListEntry {
   readonly context: string
   readonly clientId: string
   readonly streamId: string
@@ -13,13 +13,13 @@ export interface ListedStream {
 }
 
 /** A connected client, as it appears in a list. */
-export interface ListedClient extends ListedStream {
+export interface ClientListEntry extends StreamListEntry {
   readonly tags: Readonly<Record<string, string>>
   /** The version of the client library; may be empty. */
   readonly version: string
 }
 
-interface ListedHandler extends ListedStream {
+interface ListedHandler extends StreamListEntry {
   /** Number of messages waiting for the handler's permits. Absent if unknown. */
   readonly waiting?: number
 }
@@ -38,7 +38,7 @@ export interface HandlerStats {
  * different nodes never overlap: a stream is listed only by its client's node, and a message is counted only by its caller's node.
  */
 export interface ActivityRows {
-  clients: ListedClient
+  clients: ClientListEntry
   commandHandlers: ListedHandler & { readonly commands: readonly string[] }
   queryHandlers: ListedHandler & { readonly queries: { name: string; resultNames: string[] }[] }
   handledCommands: HandlerStats
@@ -56,7 +56,7 @@ export type ActivitySources = Pick<MessagingComponents, 'clients' | 'commands' |
 export const ACTIVITY_READERS: {
   [List in ActivityKind]: (sources: ActivitySources) => ActivityRows[List][]
 } = {
-  clients: ({ clients }) => [...clients.all()].map(toListedClient),
+  clients: ({ clients }) => [...clients.all()].map(toClientListEntry),
   commandHandlers: sources => listCommandHandlers(sources, undefined),
   queryHandlers: sources => listQueryHandlers(sources, undefined),
   handledCommands: ({ commands }) => handledCounts(commands.stats.timers),
@@ -100,24 +100,24 @@ export function listQueryHandlers(
 }
 
 /** Converts a client to its JSON-serializable row. */
-export function toListedClient(
-  client: ListedStream & { tags: ReadonlyMap<string, string>; version?: string }
-): ListedClient {
+export function toClientListEntry(
+  client: StreamListEntry & { tags: ReadonlyMap<string, string>; version?: string }
+): ClientListEntry {
   return { ...toListedStream(client), tags: Object.fromEntries(client.tags), version: client.version ?? '' }
 }
 
 function toListedHandler(
-  handler: ListedStream & { node: string | undefined; queue: { waiting: number } }
+  handler: StreamListEntry & { node: string | undefined; queue: { waiting: number } }
 ): ListedHandler {
   return { ...toListedStream(handler), ...(handler.node === undefined && { waiting: handler.queue.waiting }) }
 }
 
-function toListedStream({ context, clientId, streamId, componentName }: ListedStream): ListedStream {
+function toListedStream({ context, clientId, streamId, componentName }: StreamListEntry): StreamListEntry {
   return { context, clientId, streamId, componentName }
 }
 
 /** Sums the timers over all callers. */
-function handledCounts(timers: TimerTable): HandlerStats[] {
+function handledCounts(timers: MessageTimers): HandlerStats[] {
   const counts = new Map<string, HandlerStats>()
   for (const { context, request: name, target: clientId, count, totalMs } of timers.values()) {
     const key = `${context}\n${name}\n${clientId}`

@@ -2,7 +2,7 @@ import { retainableSlice } from '../../wire/http2/index.js'
 import { scanCommand, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
-import { encodeErrorResponse, type MessageFailure, queueFull } from '../handlers/error-response.js'
+import { encodeErrorResponse, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import type { HandlerRegistration } from '../handlers/handler.js'
 import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
@@ -182,7 +182,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     pending.handler = handler
     const outcome = handler.queue.offer(pending, pending.head.priority)
     if (outcome === 'queued') pending.command = retainableSlice(pending.command)
-    return outcome !== 'rejected' || this.#fail(pending, queueFull(pending.head.name, handler))
+    return outcome !== 'rejected' || this.#fail(pending, queueFullFailure(pending.head.name, handler))
   }
 
   /** Reroutes a command whose handler has gone away. A command that another node forwarded is sent back to that node for rerouting. */

@@ -31,13 +31,13 @@ export function buildErrorResponse(
 }
 
 /** Returns the failure for an exceeded limit (AXONIQ-1900). */
-export function limitExceeded(message: string): MessageFailure {
+export function limitExceededFailure(message: string): MessageFailure {
   return { code: 'AXONIQ-1900', message }
 }
 
 /** Returns the failure for a message that was rejected because the handler's queue is full. `name` is the message name. */
-export function queueFull(name: string, { clientId, queue }: Handler): MessageFailure {
-  return limitExceeded(
+export function queueFullFailure(name: string, { clientId, queue }: Handler): MessageFailure {
+  return limitExceededFailure(
     `The queue for handler ${clientId} is full (${queue.waiting} messages). Retry ${name} later.`
   )
 }

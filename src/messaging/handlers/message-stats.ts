@@ -1,12 +1,12 @@
 import { type Clock, RateMeter } from '../../kernel/index.js'
 import type { ErrorCode } from '../../wire/index.js'
-import { TimerTable } from '../flow/timer-table.js'
+import { MessageTimers } from '../flow/message-timers.js'
 
 /** Counters and latencies of either commands or queries, for metrics. */
 export class MessageStats {
   /** Arrival rates by context. */
   readonly rates = new Map<string, RateMeter>()
-  readonly timers = new TimerTable()
+  readonly timers = new MessageTimers()
   /** Number of error responses that the server generated itself, by error code. */
   readonly failures = new Map<ErrorCode, number>()
   /** Number of error responses from handlers. */

@@ -2,7 +2,7 @@ import type { Clock, Logger } from '../../kernel/index.js'
 import type { AdmissionControl } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { ByteBudget } from '../flow/byte-budget.js'
-import { limitExceeded, type MessageFailure } from './error-response.js'
+import { limitExceededFailure, type MessageFailure } from './error-response.js'
 import type { MessageKind, RegistrationListener } from './handler.js'
 import { MessageStats } from './message-stats.js'
 
@@ -70,7 +70,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     if (this.inProgress >= inProgressMax) return this.#tooMany(name, 'on this server', inProgressMax)
     if (inProgressInContext >= inProgressPerContextMax)
       return this.#tooMany(name, `in context ${context}`, inProgressPerContextMax)
-    return this.budget.fits(bytes) ? undefined : limitExceeded(this.budget.rejectionMessage(name))
+    return this.budget.fits(bytes) ? undefined : limitExceededFailure(this.budget.rejectionMessage(name))
   }
 
   /** Counts a message against the limits until `release`. */
@@ -86,7 +86,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
 
   #tooMany(name: string, scope: string, limit: number): MessageFailure {
     const messages = this.kind === 'command' ? 'commands' : 'queries'
-    return limitExceeded(
+    return limitExceededFailure(
       `Too many ${messages} are in progress ${scope} (the limit is ${limit}). Retry ${name} later.`
     )
   }

@@ -4,6 +4,7 @@ import type { MessagingComponents } from '../components.js'
 import { PermitGranter } from '../flow/permit-granter.js'
 import { InboundCommandRelay } from './inbound-command-relay.js'
 import { InboundQueryRelay } from './inbound-query-relay.js'
+import { LinkRecordWriter } from './link-record-writer.js'
 import {
   decodeRecord,
   type ExpectedHandlerJson,
@@ -12,7 +13,6 @@ import {
   RECORD_KINDS
 } from './link-records.js'
 import type { PeerOptions } from './peer-options.js'
-import { RecordOutput } from './record-output.js'
 import { StreamAdvertiser } from './stream-advertiser.js'
 
 export interface InboundLinkDeps
@@ -23,7 +23,7 @@ export interface InboundLinkDeps
 
 /** An inbound link, over which another node uses the local handlers of one context. */
 export class InboundLink implements StreamListener, ClientListener {
-  readonly #output: RecordOutput
+  readonly #output: LinkRecordWriter
   readonly #streams: StreamAdvertiser
   readonly #commands: InboundCommandRelay
   readonly #queries: InboundQueryRelay
@@ -36,7 +36,7 @@ export class InboundLink implements StreamListener, ClientListener {
     private readonly deps: InboundLinkDeps
   ) {
     const { options, commands, queries, clients, admission } = deps
-    this.#output = new RecordOutput(call, options.unsentBytesMax)
+    this.#output = new LinkRecordWriter(call, options.unsentBytesMax)
     this.#streams = new StreamAdvertiser(this.#output, () => admission.isLeaving)
     this.#commands = new InboundCommandRelay(commands.context(call.context), this.#streams)
     this.#queries = new InboundQueryRelay(queries.context(call.context), this.#streams)

@@ -1,6 +1,7 @@
 import { reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
 import type { MessagingComponents } from '../components.js'
+import { LinkRecordWriter } from './link-record-writer.js'
 import {
   decodeRecord,
   type ExpectedHandlerJson,
@@ -11,7 +12,6 @@ import {
   RECORD_KINDS
 } from './link-records.js'
 import type { PeerOptions } from './peer-options.js'
-import { RecordOutput } from './record-output.js'
 import { RemoteCommandHandlers } from './remote-command-handlers.js'
 import { RemoteQueryHandlers } from './remote-query-handlers.js'
 
@@ -32,7 +32,7 @@ export interface OutboundLinkDeps extends Pick<MessagingComponents, 'commands' |
 /** An outbound link, over which this node uses another node's handlers for one context. */
 export class OutboundLink implements NodeCallListener {
   readonly #call: OutgoingCall
-  readonly #output: RecordOutput
+  readonly #output: LinkRecordWriter
   readonly #commands: RemoteCommandHandlers
   readonly #queries: RemoteQueryHandlers
   #isClosed = false
@@ -44,7 +44,7 @@ export class OutboundLink implements NodeCallListener {
   ) {
     const { options, calls, commands, queries } = deps
     this.#call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
-    this.#output = new RecordOutput(this.#call, options.unsentBytesMax)
+    this.#output = new LinkRecordWriter(this.#call, options.unsentBytesMax)
     const link = {
       node,
       output: this.#output,

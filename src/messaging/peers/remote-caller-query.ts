@@ -1,6 +1,6 @@
 import type { ScannedQuery } from '../../wire/index.js'
-import { type MessageFailure, queueFull } from '../handlers/error-response.js'
-import { linkCongested } from '../query/query-failure.js'
+import { type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
+import { linkCongestedFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { QueryRegistration } from '../query/query-registration.js'
 import { QueryTarget } from '../query/query-target.js'
@@ -42,7 +42,7 @@ export class RemoteCallerQuery extends RunningQuery {
     const target = new QueryTarget(new QueryRegistration(this.head.query, handler), this)
     this.targets = [...this.targets, target]
     if (target.offer()) return
-    this.caller.failed(handler, this.id, queueFull(this.head.query, handler), true)
+    this.caller.failed(handler, this.id, queueFullFailure(this.head.query, handler), true)
     this.#endIfFinished()
   }
 
@@ -96,7 +96,7 @@ export class RemoteCallerQuery extends RunningQuery {
   /** Fails a target because the link is congested. More responses could overflow the connection, which carries all traffic to that node. */
   #failCongested(target: QueryTarget): void {
     target.cancel()
-    this.targetFailed(target, linkCongested(this.head))
+    this.targetFailed(target, linkCongestedFailure(this.head))
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { PermitQueue } from '../flow/permit-queue.js'
 import { Handler, type HandlerOwner, type RegistrationRequest } from '../handlers/handler.js'
 import type { PerContextRouter } from '../handlers/per-context-router.js'
+import type { LinkRecordWriter } from './link-record-writer.js'
 import {
   type HandlerJson,
   type HandlerRemovalJson,
@@ -8,12 +9,11 @@ import {
   parseJsonBody,
   RECORD_KINDS
 } from './link-records.js'
-import type { RecordOutput } from './record-output.js'
 
 /** The outbound link to another node, which all handlers on that node share. */
 export interface RemoteLink {
   readonly node: string
-  readonly output: RecordOutput
+  readonly output: LinkRecordWriter
   /** Maximum number of messages queued for the node. Commands and queries are counted separately; see `PermitQueue`. */
   readonly waitingMax: number
   close(reason: string): void

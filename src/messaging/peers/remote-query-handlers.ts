@@ -1,6 +1,6 @@
 import { PermitQueue } from '../flow/permit-queue.js'
 import type { QueryContextRouter } from '../query/query-context-router.js'
-import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/query-handler.js'
+import type { AssignedQuery, QueryHandler, QueuedInstruction } from '../query/query-handler.js'
 import { QueryTarget } from '../query/query-target.js'
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
@@ -101,7 +101,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
 }
 
 class RemoteQueryHandler extends RemoteHandler<QueuedInstruction> implements QueryHandler {
-  readonly tasks = new Set<HandlerTask>()
+  readonly tasks = new Set<AssignedQuery>()
   droppedCancellations = 0
   isClosed = false
 

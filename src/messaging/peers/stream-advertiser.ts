@@ -1,7 +1,7 @@
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver } from '../handlers/per-context-router.js'
+import type { LinkRecordWriter } from './link-record-writer.js'
 import { type HandlerJson, type HandlerRemovalJson, RECORD_KINDS } from './link-records.js'
-import type { RecordOutput } from './record-output.js'
 
 /** Reports local handler streams and their registrations to another node. Each stream gets a number that identifies it in link records. */
 export class StreamAdvertiser implements HandlerObserver {
@@ -11,7 +11,7 @@ export class StreamAdvertiser implements HandlerObserver {
   #isWithdrawn = false
 
   constructor(
-    readonly output: RecordOutput,
+    readonly output: LinkRecordWriter,
     private readonly isLeaving: () => boolean
   ) {}
 

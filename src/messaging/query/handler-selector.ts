@@ -14,7 +14,7 @@ const SLACK_MS = 1
 
 /** Prefers the instances that are likely to respond first: those with low latency and few outstanding queries. */
 export class LowestLatencySelector implements HandlerSelector {
-  readonly #roundRobin = new RoundRobin()
+  readonly #roundRobin = new RoundRobinSelector()
   #count = 0
 
   constructor(private readonly requestsMin: number) {}
@@ -38,7 +38,7 @@ function expectedMs({ averageMs, stream }: QueryRegistration): number {
 }
 
 /** Round-robin selection from a list of candidates that may change between calls. */
-export class RoundRobin {
+export class RoundRobinSelector {
   #counter = 0
 
   /** Returns the next candidate, or undefined if the list is empty. */

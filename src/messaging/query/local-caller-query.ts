@@ -1,6 +1,6 @@
 import { type ErrorCode, type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { encodeErrorResponse, type MessageFailure, queueFull } from '../handlers/error-response.js'
+import { encodeErrorResponse, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
@@ -152,7 +152,7 @@ export class LocalCallerQuery extends RunningQuery {
   /** Offers the query to a handler. If the handler's queue is full, the whole query fails immediately. */
   #offer(target: QueryTarget): void {
     target.grant(INITIAL_PERMITS)
-    if (!target.offer()) this.reject(queueFull(this.head.query, target.handler))
+    if (!target.offer()) this.reject(queueFullFailure(this.head.query, target.handler))
   }
 
   /** Returns whether to forward a handler's response. A streaming query uses the first handler that succeeds, and cancels the others. */

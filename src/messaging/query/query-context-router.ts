@@ -4,7 +4,7 @@ import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
 import { SubscriptionQuery } from '../subscription/subscription-query.js'
 import { Subscriptions } from '../subscription/subscriptions.js'
-import { LowestLatencySelector, RoundRobin } from './handler-selector.js'
+import { LowestLatencySelector, RoundRobinSelector } from './handler-selector.js'
 import type { LocalCallerQuery } from './local-caller-query.js'
 import { QueryDispatcher } from './query-dispatcher.js'
 import type { QueryHandler } from './query-handler.js'
@@ -30,7 +30,7 @@ export class QueryContextRouter
     super(name)
     const { selector, selectorRequestsMin } = shared.options
     const createSelector = () =>
-      selector === 'metrics' ? new LowestLatencySelector(selectorRequestsMin) : new RoundRobin()
+      selector === 'metrics' ? new LowestLatencySelector(selectorRequestsMin) : new RoundRobinSelector()
     this.routes = new QueryRoutes(name, shared.clients, createSelector)
     this.awaited = new HandlerWaitQueue(shared.clock, (query, isLate) => {
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)

@@ -8,7 +8,7 @@ import {
 } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import { encodeErrorResponse, limitExceeded, type MessageFailure } from '../handlers/error-response.js'
+import { encodeErrorResponse, limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { LocalCallerQuery, type QueryOwner } from './local-caller-query.js'
 import { noHandlerFailure } from './query-failure.js'
@@ -144,7 +144,7 @@ export class QueryDispatcher implements QueryOwner {
       : encodeErrorResponse(
           this.randomId(),
           query.id,
-          limitExceeded(budget.rejectionMessage(query.head.query))
+          limitExceededFailure(budget.rejectionMessage(query.head.query))
         )
     budget.hold(query, retained.length)
     return retained

@@ -3,7 +3,7 @@ import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { PermitQueue } from '../flow/permit-queue.js'
 import { HandlerStream, type StreamOwner } from '../handlers/handler-stream.js'
-import type { HandlerTask, QueryHandler, QueuedInstruction } from './query-handler.js'
+import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryOptions } from './query-router-state.js'
 
 /** The query state of one context, as seen by its local handlers. */
@@ -15,7 +15,7 @@ export interface QueryStreamOwner extends StreamOwner<QueryHandlerStream> {
 /** The open stream of a query handler that is connected to this node. */
 export class QueryHandlerStream extends HandlerStream implements QueryHandler {
   readonly queue: PermitQueue<QueuedInstruction>
-  readonly tasks = new Set<HandlerTask>()
+  readonly tasks = new Set<AssignedQuery>()
   droppedCancellations = 0
   readonly #output: BoundedOutput
 

@@ -6,7 +6,7 @@ export interface QueryHandler extends Handler {
   readonly isClosed: boolean
   readonly queue: PermitQueue<QueuedInstruction>
   /** The queries that the handler has not completed yet. */
-  readonly tasks: Set<HandlerTask>
+  readonly tasks: Set<AssignedQuery>
   /** Number of cancellations that were dropped because the queue was full. */
   droppedCancellations: number
   /** Sends a message about a subscription query. Such messages cost no permit and bypass the queue. */
@@ -25,7 +25,7 @@ export interface QueuedInstruction {
 }
 
 /** A query that has been assigned to a handler and is not complete yet. */
-export interface HandlerTask {
+export interface AssignedQuery {
   readonly registration: { readonly query: string }
   /** Whether the query has yet to be delivered to the handler. */
   readonly isWaiting: boolean

@@ -1,5 +1,5 @@
 import { CancelInstruction, FlowControlInstruction, INSTRUCTION_PRIORITY } from './handler-instructions.js'
-import type { HandlerTask, QueryHandler, QueuedInstruction } from './query-handler.js'
+import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
 
 /** The operations that a target needs from its query. */
@@ -21,7 +21,7 @@ export interface ParentQuery {
 type TargetState = 'waiting' | 'delivered' | 'finished'
 
 /** Tracks the progress of one query at one handler. It exists from when the query is queued until the handler completes the query. */
-export class QueryTarget implements QueuedInstruction, HandlerTask {
+export class QueryTarget implements QueuedInstruction, AssignedQuery {
   /** Whether the handler has responded with an error. */
   hasFailed = false
   #state: TargetState = 'waiting'

@@ -1,7 +1,7 @@
 import type { ScannedQuery } from '../../wire/index.js'
-import { type MessageFailure, queueFull } from '../handlers/error-response.js'
+import { type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import { encodeQueryForHandler } from './handler-instructions.js'
-import { connectionLost, expiredInQueue } from './query-failure.js'
+import { connectionLostFailure, queueTimeoutFailure } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
 import type { ParentQuery, QueryTarget } from './query-target.js'
 
@@ -61,15 +61,15 @@ export abstract class RunningQuery implements ParentQuery {
   }
 
   targetExpired(target: QueryTarget): void {
-    this.targetFailed(target, expiredInQueue(this.head, target.handler))
+    this.targetFailed(target, queueTimeoutFailure(this.head, target.handler))
   }
 
   targetLost(target: QueryTarget, reason: string): void {
-    this.targetFailed(target, connectionLost(this.head, target.handler, reason))
+    this.targetFailed(target, connectionLostFailure(this.head, target.handler, reason))
   }
 
   targetOverrun(target: QueryTarget): void {
-    this.targetFailed(target, queueFull(this.head.query, target.handler))
+    this.targetFailed(target, queueFullFailure(this.head.query, target.handler))
   }
 
   abstract targetReturned(target: QueryTarget): void

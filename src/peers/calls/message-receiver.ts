@@ -7,7 +7,7 @@ interface ReceiverChannel {
   sendCredit(id: number, bytes: number): void
 }
 
-export interface ReceiverOwner {
+export interface ReceiverListener {
   /** Delivers a message, as a view of the received bytes. */
   onMessage(message: Buffer): void
   /** Called when a message exceeds `messageBytesMax`, or the connection's buffered bytes exceed `heldBytesMax`. */
@@ -38,7 +38,7 @@ export class MessageReceiver {
   constructor(
     private readonly channel: ReceiverChannel,
     private readonly id: number,
-    private readonly owner: ReceiverOwner
+    private readonly owner: ReceiverListener
   ) {}
 
   /** Whether a new message can be delivered immediately, because the receiver is not paused and has no backlog. */

@@ -15,7 +15,7 @@ interface SenderChannel {
   notifyOnDrain(sender: MessageSender): void
 }
 
-export interface SenderOwner {
+export interface SenderListener {
   /** Called when the owner may write again after `write` returned false. */
   onWritable(): void
   /** Called when a message was dropped because the connection's send queue is full. */
@@ -35,7 +35,7 @@ export class MessageSender {
   constructor(
     private readonly channel: SenderChannel,
     private readonly id: number,
-    private readonly owner: SenderOwner
+    private readonly owner: SenderListener
   ) {}
 
   /** Whether the queue is empty, so that a frame sent now directly follows the last message. */

@@ -10,4 +10,4 @@ export {
   U32_MAX
 } from './frame.js'
 export { FrameReader, lengthPrefix } from './frame-reader.js'
-export { computeProof, findProvenToken, type HandshakeTranscript, newNonce } from './token-proof.js'
+export { computeProof, findTokenForProof, type HandshakeTranscript, newNonce } from './token-proof.js'

@@ -48,7 +48,7 @@ export function computeProof(
 }
 
 /** Returns the first of `tokens` that matches one of `proofs`, or undefined if none does. */
-export function findProvenToken(
+export function findTokenForProof(
   tokens: readonly string[],
   proofs: readonly string[],
   side: HandshakeSide,

@@ -1,11 +1,11 @@
 import { add, average, type Numeric } from '../values/numbers.js'
-import { compare, numberOf, type Value } from '../values/value.js'
+import { compare, toNumber, type Value } from '../values/value.js'
 
 /** Consumes the next value and returns the aggregate of all values so far. */
 export type Accumulator = (value: Value) => Value
 
 /** The aggregate functions by name. Each factory creates a fresh accumulator. */
-export const AGGREGATES: ReadonlyMap<string, () => Accumulator> = new Map([
+export const AGGREGATE_FUNCTIONS: ReadonlyMap<string, () => Accumulator> = new Map([
   ['count', counted],
   ['min', () => extreme(-1)],
   ['max', () => extreme(1)],
@@ -30,7 +30,7 @@ function summed(result: (sum: Numeric, count: number) => Value): Accumulator {
   let sum: Numeric = 0
   let count = 0
   return value => {
-    const number = numberOf(value)
+    const number = toNumber(value)
     if (number !== undefined) {
       sum = add(sum, number)
       count++

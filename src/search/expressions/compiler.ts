@@ -1,7 +1,7 @@
 import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
-import { isTrue, keyOf, textOf, type Value } from '../values/value.js'
-import { type Accumulator, AGGREGATES } from './aggregates.js'
+import { isTrue, toGroupKey, toText, type Value } from '../values/value.js'
+import { type Accumulator, AGGREGATE_FUNCTIONS } from './aggregates.js'
 import { type ColumnReader, EVENT_COLUMNS } from './event-columns.js'
 import { FUNCTIONS, type QueryFunction } from './functions.js'
 
@@ -30,10 +30,10 @@ export class Compiler {
       return (cells, accumulators) =>
         entryOf(
           metaData(cells, accumulators),
-          args.map(arg => textOf(arg(cells, accumulators)))
+          args.map(arg => toText(arg(cells, accumulators)))
         )
     }
-    const createAccumulator = AGGREGATES.get(term.name)
+    const createAccumulator = AGGREGATE_FUNCTIONS.get(term.name)
     if (createAccumulator !== undefined) return this.#aggregate(term, createAccumulator, args[0])
     const apply = resolveFunction(term)
     return (cells, accumulators) => {
@@ -90,22 +90,22 @@ export function checkArity({ at, name, args }: Call, [min, max]: QueryFunction['
 function resolveFunction(call: Call): (...values: Value[]) => Value {
   const found = FUNCTIONS.get(call.name)
   if (found === undefined) {
-    const names = [...FUNCTIONS.keys(), ...AGGREGATES.keys(), 'metadata']
+    const names = [...FUNCTIONS.keys(), ...AGGREGATE_FUNCTIONS.keys(), 'metadata']
       .filter(name => /\w/.test(name))
       .sort()
     throw new QueryError(call.at, `expected one of the functions ${names.join(', ')}, but found ${call.name}`)
   }
   checkArity(call, found.arity)
   if ('apply' in found) return found.apply
-  const literals = call.args.slice(1).flatMap(arg => (arg.kind === 'literal' ? [textOf(arg.value)] : []))
+  const literals = call.args.slice(1).flatMap(arg => (arg.kind === 'literal' ? [toText(arg.value)] : []))
   if (literals.length === call.args.length - 1) {
     const prepared = withPosition(call, () => found.prepare(...literals))
     return subject => prepared(subject)
   }
   let last: { key: string; prepared: (subject: Value) => Value } | undefined
   return (subject, ...options) => {
-    const key = keyOf(options)
-    if (last?.key !== key) last = { key, prepared: found.prepare(...options.map(textOf)) }
+    const key = toGroupKey(options)
+    if (last?.key !== key) last = { key, prepared: found.prepare(...options.map(toText)) }
     return last.prepared(subject)
   }
 }

@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js'
 import { add, divide, modulo, multiply, type Numeric, subtract } from '../values/numbers.js'
-import { compare, isTrue, requireNumber, textOf, toInteger, type Value } from '../values/value.js'
+import { compare, isTrue, requireNumber, toInteger, toText, type Value } from '../values/value.js'
 import { dateFormat } from './date-format.js'
 import { jsonPath } from './json-path.js'
 import { xmlPath } from './xml-path.js'
@@ -32,7 +32,7 @@ export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
     '+': {
       ...plus,
       arity: [1, 2],
-      apply: (a, b) => (typeof a === 'string' ? a + textOf(b ?? '') : plus.apply(a, b === undefined ? 0 : b))
+      apply: (a, b) => (typeof a === 'string' ? a + toText(b ?? '') : plus.apply(a, b === undefined ? 0 : b))
     },
     '-': {
       ...minus,
@@ -57,7 +57,7 @@ export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
     right: { arity: [2, 2], apply: ofText((text, count) => text.substring(text.length - count)) },
     concat: {
       arity: [2, 2],
-      apply: (list, delimiter) => (list === null ? null : itemsOf(list).map(textOf).join(textOf(delimiter)))
+      apply: (list, delimiter) => (list === null ? null : itemsOf(list).map(toText).join(toText(delimiter)))
     },
     formatdate: { arity: [1, 3], prepare: ofTime },
     year: dateField('yyyy'),
@@ -85,13 +85,13 @@ function itemsOf(value: Value): Value[] {
 
 function contains(whole: Value, fragment: Value): boolean {
   if (whole === null || fragment === null) return false
-  return (Array.isArray(whole) ? whole.map(textOf) : textOf(whole)).includes(textOf(fragment))
+  return (Array.isArray(whole) ? whole.map(toText) : toText(whole)).includes(toText(fragment))
 }
 
 function matcher(pattern: string): (subject: Value) => boolean {
   try {
     const compiled = RE2JS.compile(pattern)
-    return subject => subject !== null && compiled.matches(textOf(subject))
+    return subject => subject !== null && compiled.matches(toText(subject))
   } catch (cause) {
     const advice =
       'Patterns must run in linear time, so backreferences, lookaround and possessive quantifiers are not supported'
@@ -103,7 +103,7 @@ function ofText(operate: (text: string, ...positions: number[]) => Value) {
   return (subject: Value, ...positions: Value[]) =>
     subject === null || positions.includes(null)
       ? null
-      : operate(textOf(subject), ...positions.map(position => Math.max(0, toInteger(position))))
+      : operate(toText(subject), ...positions.map(position => Math.max(0, toInteger(position))))
 }
 
 function ofTime(pattern?: string, zone?: string): (subject: Value) => Value {

@@ -7,7 +7,7 @@ import {
   wrapMessage
 } from '../../wire/index.js'
 import { Decimal } from '../values/numbers.js'
-import { textOf, type Value } from '../values/value.js'
+import { toText, type Value } from '../values/value.js'
 
 /** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
@@ -51,7 +51,7 @@ export function encodeRow({ id, sort, cells }: RowChange, bytesMax: number): Buf
 export function typedValue(value: Value): TypedValue {
   if (value === null || typeof value === 'boolean') return value
   if (typeof value === 'number') return BigInt(value)
-  if (!(value instanceof Decimal)) return textOf(value)
+  if (!(value instanceof Decimal)) return toText(value)
   return value.scale === 0 && BigInt.asIntN(64, value.units) === value.units ? value.units : Number(value)
 }
 

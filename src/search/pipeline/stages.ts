@@ -1,10 +1,10 @@
 import { ServerError } from '../../wire/index.js'
-import { type Accumulator, AGGREGATES } from '../expressions/aggregates.js'
+import { type Accumulator, AGGREGATE_FUNCTIONS } from '../expressions/aggregates.js'
 import { Compiler, checkArity, resultColumnName } from '../expressions/compiler.js'
 import type { ColumnReader } from '../expressions/event-columns.js'
 import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
-import { isTrue, keyOf, type Value } from '../values/value.js'
+import { isTrue, toGroupKey, type Value } from '../values/value.js'
 import { Limit } from './limit.js'
 import type { RowId, RowSink } from './row.js'
 
@@ -30,7 +30,7 @@ export function compileStage(term: Term, columns: readonly string[], rowsMax: nu
     if (['select', 'sortby', 'groupby'].includes(name)) checkArity(term, ONE_OR_MORE)
     if (FILTER_FUNCTIONS.has(name)) return filter(term, columns)
     if (PROJECTIONS.has(name)) return select([term], columns)
-    if (AGGREGATES.has(name)) return group({ keys: [], values: [term] }, columns, rowsMax)
+    if (AGGREGATE_FUNCTIONS.has(name)) return group({ keys: [], values: [term] }, columns, rowsMax)
     if (name === 'select') return select(args, columns)
     if (name === 'sortby') return sortBy(args, columns)
     if (name === 'limit') return limitStage(countOf(term, rowsMax), columns)
@@ -40,7 +40,7 @@ export function compileStage(term: Term, columns: readonly string[], rowsMax: nu
       return group({ keys, values }, columns, rowsMax)
     }
   }
-  const stages = ['select', 'groupby', 'sortby', 'limit', ...AGGREGATES.keys(), 'last'].join(', ')
+  const stages = ['select', 'groupby', 'sortby', 'limit', ...AGGREGATE_FUNCTIONS.keys(), 'last'].join(', ')
   const found = term.kind === 'literal' ? 'a value' : term.name
   throw new QueryError(
     term.at,
@@ -109,7 +109,7 @@ function group(
   const columns = columnsOf([...keys, ...values])
   const groups = new Map<string, { id: RowId; accumulators: Accumulator[] }>()
   const groupOf = (keyValues: Value[]) => {
-    const key = keyOf(keyValues)
+    const key = toGroupKey(keyValues)
     if (!groups.has(key))
       groups.set(key, { id: { key, values: keys.length === 0 ? columns : keyValues }, accumulators: [] })
     if (groups.size <= groupsMax) return groups.get(key)!

@@ -4,7 +4,7 @@ import { compareNumbers, Decimal, type Numeric, parseNumber, withoutTrailingZero
 export type Value = null | boolean | string | Numeric | Date | Value[] | Map<string, Value>
 
 /** Converts a value to a string. Lists and maps are rendered as JSON. */
-export function textOf(value: Value): string {
+export function toText(value: Value): string {
   if (value instanceof Date) return value.toISOString()
   if (Array.isArray(value)) return `[${value.map(jsonOf)}]`
   if (value instanceof Map) return `{${[...value].map(([key, item]) => `${jsonOf(key)}:${jsonOf(item)}`)}}`
@@ -12,14 +12,14 @@ export function textOf(value: Value): string {
 }
 
 /** Returns the numeric value of a number or date, and undefined for any other type. */
-export function numberOf(value: Value): Numeric | undefined {
+export function toNumber(value: Value): Numeric | undefined {
   if (typeof value === 'number' || value instanceof Decimal) return value
   return value instanceof Date ? value.getTime() : undefined
 }
 
 /** Converts a number, date or numeric string to a number. Throws for any other value. */
 export function requireNumber(value: Value): Numeric {
-  const number = typeof value === 'string' ? parseNumber(value) : numberOf(value)
+  const number = typeof value === 'string' ? parseNumber(value) : toNumber(value)
   if (number === undefined) throw new Error(`expected a number, but found ${jsonOf(value).slice(0, 40)}`)
   return number
 }
@@ -42,18 +42,18 @@ export function compare(left: Value, right: Value): number {
     }
     return left.length - right.length
   }
-  const a = numberOf(left)
-  const b = numberOf(right)
+  const a = toNumber(left)
+  const b = toNumber(right)
   if (a !== undefined && b !== undefined) return compareNumbers(a, b)
-  const [one, other] = [textOf(left), textOf(right)]
+  const [one, other] = [toText(left), toText(right)]
   return one === other ? 0 : one < other ? -1 : 1
 }
 
 /** Returns a string that is the same for equal values of the same type. */
-export function keyOf(values: readonly Value[]): string {
+export function toGroupKey(values: readonly Value[]): string {
   return values.map(value => jsonOf(value instanceof Decimal ? withoutTrailingZeros(value) : value)).join()
 }
 
 function jsonOf(value: Value): string {
-  return typeof value === 'string' || value instanceof Date ? JSON.stringify(value) : textOf(value)
+  return typeof value === 'string' || value instanceof Date ? JSON.stringify(value) : toText(value)
 }

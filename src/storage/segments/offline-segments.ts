@@ -24,7 +24,7 @@ import type {
 } from './types.js'
 
 /** Identifies a transaction by its log entry. If two stores have a stamp in common, their histories match up to that point (Raft §5.3). */
-export type TransactionStamp = Omit<TransactionRecord, 'events'>
+export type TransactionHeader = Omit<TransactionRecord, 'events'>
 
 /** The summary of a segment file, as found by `OfflineSegments.describe`. It is stored as JSON in the manifest of a preserved store. */
 export interface OfflineSegment extends SegmentSummary {
@@ -115,10 +115,10 @@ export class OfflineSegments {
   }
 
   /** Returns the stamp of the last transaction, or undefined if there are no events or the last segment is offloaded. */
-  async lastStamp(summaries: readonly OfflineSegment[]): Promise<TransactionStamp | undefined> {
+  async lastStamp(summaries: readonly OfflineSegment[]): Promise<TransactionHeader | undefined> {
     const summary = summaries.findLast(({ dataLength }) => dataLength > 0)
     if (summary === undefined || summary.isDropped) return undefined
-    return findTransactionStamp(summary.nextToken - 1, visit => this.scan(summary, visit))
+    return findTransactionHeader(summary.nextToken - 1, visit => this.scan(summary, visit))
   }
 
   async #verifyStub(expected: OfflineSegment): Promise<void> {
@@ -163,11 +163,11 @@ export class OfflineSegments {
 }
 
 /** Returns the stamp of the transaction that contains the token. `scan` must visit the records of the token's segment. */
-export async function findTransactionStamp(
+export async function findTransactionHeader(
   token: number,
   scan: (visit: (record: TransactionRecord) => void) => Promise<unknown>
-): Promise<TransactionStamp | undefined> {
-  let found: TransactionStamp | undefined
+): Promise<TransactionHeader | undefined> {
+  let found: TransactionHeader | undefined
   await scan(({ firstToken, count, logIndex, logTerm, storedAtMs }) => {
     if (firstToken <= token) found = { firstToken, count, logIndex, logTerm, storedAtMs }
   })
@@ -175,11 +175,11 @@ export async function findTransactionStamp(
 }
 
 /** Returns the stamp of the transaction that contains the token, or undefined if its record header is corrupt. Does not verify events. */
-export async function readTransactionStamp(
+export async function readTransactionHeader(
   source: RecordSource,
   { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number },
   token: number
-): Promise<TransactionStamp | undefined> {
+): Promise<TransactionHeader | undefined> {
   const window = new ReadAheadBuffer((offset, length) => source.records(firstToken, offset, length))
   const limit = { position: Number.POSITIVE_INFINITY, token: nextToken }
   for await (const { end, header } of walkRecords(window, { position: 0, token: firstToken }, limit)) {

@@ -27,7 +27,7 @@ export function corruptSegmentError(
 }
 
 /** Returns whether the error, or its cause, reports an unreadable sector (EIO) or corruption detected by the file system (EBADMSG). */
-export function isMediumError(error: unknown): boolean {
+export function isMediaError(error: unknown): boolean {
   const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
-  return code === 'EIO' || code === 'EBADMSG' || (cause !== undefined && isMediumError(cause))
+  return code === 'EIO' || code === 'EBADMSG' || (cause !== undefined && isMediaError(cause))
 }

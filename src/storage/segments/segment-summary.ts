@@ -64,11 +64,11 @@ export async function verifySegment(
 async function hasValidFooter(file: OpenFile, expected: SegmentSummary): Promise<boolean> {
   const bytes = Buffer.allocUnsafe(expected.fileLength - expected.dataLength)
   await createExactReader(file)(bytes, expected.dataLength)
-  return isFooterOf(bytes, expected)
+  return isIntactFooter(bytes, expected)
 }
 
 /** Returns whether `bytes` is the intact footer of the expected segment. `bytes` must be everything that follows the records. */
-export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
+export function isIntactFooter(bytes: Buffer, expected: SegmentSummary): boolean {
   const trailer = decodeTrailer(bytes, expected.fileLength)
   return (
     trailer !== undefined &&

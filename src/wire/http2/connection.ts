@@ -2,7 +2,7 @@ import type { ConnectionCloseReason } from './counters.js'
 import { FloodGuard } from './flood-guard.js'
 import { type Frame, FrameReader } from './frame-reader.js'
 import { type BufferPool, type ByteSink, FrameWriter } from './frame-writer.js'
-import { KeepaliveMonitor, type LivenessOptions } from './keepalive-monitor.js'
+import { KeepaliveMonitor, type KeepaliveOptions } from './keepalive-monitor.js'
 import type { MemoryConsumer } from './memory-budget.js'
 import {
   ConnectionError,
@@ -22,7 +22,7 @@ import {
   type StreamManagerOptions
 } from './stream-manager.js'
 
-export interface ConnectionOptions extends LivenessOptions, StreamManagerOptions {
+export interface ConnectionOptions extends KeepaliveOptions, StreamManagerOptions {
   readonly buffers: BufferPool
   /** A monotonic clock, in milliseconds. */
   readonly nowMs: () => number

@@ -1,6 +1,6 @@
 import type { ConnectionCloseReason } from './counters.js'
 
-export interface LivenessOptions {
+export interface KeepaliveOptions {
   /** Idle time after which the client is sent a PING. 0 disables keepalive. */
   readonly keepAliveMs: number
   /** How long the client has to acknowledge the PING. */
@@ -29,7 +29,7 @@ export class KeepaliveMonitor {
   readonly #pings: (() => void)[][] = []
 
   constructor(
-    private readonly options: LivenessOptions,
+    private readonly options: KeepaliveOptions,
     private checkedMs: number
   ) {}
 

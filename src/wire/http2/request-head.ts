@@ -37,7 +37,7 @@ export class RequestHead {
       else return undefined
     }
     const regular = fields.slice(at)
-    if (!areRegularFields(regular) || !method) return undefined
+    if (!areValidRegularFields(regular) || !method) return undefined
     // A CONNECT request has neither a scheme nor a path (RFC 9113 §8.5). It is well-formed, although no handler serves it.
     if (method !== 'CONNECT' && !(scheme && path)) return undefined
     return new RequestHead(method, path ?? '', regular)
@@ -51,7 +51,7 @@ export class RequestHead {
 }
 
 /** Returns whether all fields are well-formed and none is a pseudo-header, as required for regular headers and trailers. */
-export function areRegularFields(fields: readonly HeaderField[]): boolean {
+export function areValidRegularFields(fields: readonly HeaderField[]): boolean {
   for (const field of fields) if (field.isPseudo || !field.isWellFormed) return false
   return true
 }

@@ -2,7 +2,7 @@ import { HeaderBlockCache } from './header-block-cache.js'
 import { FieldDecoder } from './hpack/field-decoder.js'
 import type { HeaderField } from './hpack/header-field.js'
 import type { Http2Limits } from './limits.js'
-import { areRegularFields, RequestHead } from './request-head.js'
+import { areValidRegularFields, RequestHead } from './request-head.js'
 
 /** The default SETTINGS_HEADER_TABLE_SIZE, which this server does not change. */
 export const HPACK_TABLE_BYTES_MAX = 4096
@@ -35,5 +35,5 @@ export class RequestHeaderDecoder {
 
 function classifyFields(fields: readonly HeaderField[]): DecodedHeaders {
   if (fields[0]?.isPseudo) return RequestHead.of(fields) ?? 'malformed'
-  return areRegularFields(fields) ? 'trailers' : 'malformed'
+  return areValidRegularFields(fields) ? 'trailers' : 'malformed'
 }

@@ -1,6 +1,6 @@
 import type { FieldReader } from './field-reader.js'
 import { VALUE_TAGS } from './meta-data-scan.js'
-import { checkEmbedded, SERIALIZED_OBJECT_SHAPE } from './shape.js'
+import { checkEmbeddedMessage, SERIALIZED_OBJECT_SHAPE } from './shape.js'
 
 /** Values of `ProcessingKey` (common.proto). */
 export const PROCESSING_KEYS = {
@@ -56,7 +56,7 @@ function withValue(key: number, reader: FieldReader): ScannedInstruction {
         break
       case VALUE_TAGS.double:
       case VALUE_TAGS.bytes:
-        if (tag === VALUE_TAGS.bytes) checkEmbedded(reader, SERIALIZED_OBJECT_SHAPE)
+        if (tag === VALUE_TAGS.bytes) checkEmbeddedMessage(reader, SERIALIZED_OBJECT_SHAPE)
         else reader.skip(tag)
         text = number = boolean = undefined
         break

@@ -1,7 +1,7 @@
 import { FieldReader } from './field-reader.js'
 import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { type MetaDataText, scanMetaData } from './meta-data-scan.js'
-import { checkEmbedded, META_DATA_ENTRY_SHAPE, SERIALIZED_OBJECT_SHAPE } from './shape.js'
+import { checkEmbeddedMessage, META_DATA_ENTRY_SHAPE, SERIALIZED_OBJECT_SHAPE } from './shape.js'
 
 /** Tags that `Command` (command.proto) and `QueryRequest` (query.proto) have in common. */
 const TAGS = { messageIdentifier: 10, name: 18, payload: 34, metaData: 42 }
@@ -90,8 +90,8 @@ class RequestFields {
       else if (tag === tags.clientId) this.clientId = reader.string()
       else if (tag === tags.componentName) this.componentName = reader.string()
       else if (tag === TAGS.payload || tag === tags.responseType)
-        checkEmbedded(reader, SERIALIZED_OBJECT_SHAPE)
-      else if (tag === TAGS.metaData) checkEmbedded(reader, META_DATA_ENTRY_SHAPE)
+        checkEmbeddedMessage(reader, SERIALIZED_OBJECT_SHAPE)
+      else if (tag === TAGS.metaData) checkEmbeddedMessage(reader, META_DATA_ENTRY_SHAPE)
       else reader.skip(tag)
     }
   }

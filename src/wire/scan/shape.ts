@@ -37,12 +37,12 @@ export function checkMessage(reader: FieldReader, shape: Shape): void {
     const field = shape[tag]
     if (field === undefined) reader.skip(tag)
     else if (field === TEXT) reader.skipString()
-    else checkEmbedded(reader, field)
+    else checkEmbeddedMessage(reader, field)
   }
 }
 
 /** Validates the embedded message at the current position and advances the reader past it. */
-export function checkEmbedded(reader: FieldReader, shape: Shape): void {
+export function checkEmbeddedMessage(reader: FieldReader, shape: Shape): void {
   const { end } = reader
   const start = reader.bytes()
   const { position } = reader

@@ -2,7 +2,7 @@ import t from 'tap'
 import { ReplicaAttester } from '../../../src/cluster/replicas/quarantine/replica-attester.js'
 import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/core/removal/quarantine.js'
 import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
-import { type FileSystem, findTransactionStamp, StorageFullError } from '../../../src/storage/index.js'
+import { type FileSystem, findTransactionHeader, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
@@ -141,7 +141,7 @@ t.test('a member does not attest events from a different history', async t => {
   const { options, admin } = tiered.nodes.node('a').cluster
   const attester = new ReplicaAttester({ ...options, metadata: () => admin.metadata } as never)
   const request = { cluster: tiered.admin.cluster!, contextId: tiered.group, member: 99, from: 0, to: 20 }
-  const last = await findTransactionStamp(19, visit => tiered.store('a').state.segments.scan(10, visit))
+  const last = await findTransactionHeader(19, visit => tiered.store('a').state.segments.scan(10, visit))
   t.match(await attester.attest({ ...request, last }), { attestation: { node: 'a' } })
   t.strictSame(await attester.attest({ ...request, last: { ...last!, logTerm: 99 } }), {
     refusal: 'it has a different event at token 19'

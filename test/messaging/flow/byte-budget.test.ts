@@ -1,5 +1,5 @@
 import t from 'tap'
-import { TimerTable } from '../../../src/messaging/flow/timer-table.js'
+import { MessageTimers } from '../../../src/messaging/flow/message-timers.js'
 import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
 import { dispatchMany, handler } from '../command-fixtures.js'
 import { CommandResponses, defaultOptions, messagingWith } from '../fixtures.js'
@@ -56,7 +56,7 @@ t.test('subscription queries count against a byte budget', async t => {
 })
 
 t.test('statistics do not retain huge names', async t => {
-  const [timers, counts] = [new TimerTable(), new SubscriptionCountTable()]
+  const [timers, counts] = [new MessageTimers(), new SubscriptionCountTable()]
   timers.record('default', 'order', LARGE, 'handler', 1)
   counts.get(LARGE)
   t.same([[...timers.values()].length, [...counts.entries()].length], [0, 0])

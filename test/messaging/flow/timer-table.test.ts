@@ -1,8 +1,8 @@
 import t from 'tap'
-import { TimerTable } from '../../../src/messaging/flow/timer-table.js'
+import { MessageTimers } from '../../../src/messaging/flow/message-timers.js'
 
 t.test('a timer tracks the count, the total and the recent maximum', async t => {
-  const table = new TimerTable()
+  const table = new MessageTimers()
   table.record('default', 'order', 'caller', 'handler', 5)
   table.record('default', 'order', 'caller', 'handler', 3)
   table.record('other', 'order', 'caller', 'handler', 1)
@@ -24,7 +24,7 @@ t.test('a timer tracks the count, the total and the recent maximum', async t => 
 })
 
 t.test('a full timer table evicts its oldest timer', async t => {
-  const table = new TimerTable(3)
+  const table = new MessageTimers(3)
   for (const source of ['a', 'b', 'c', 'd']) table.record('default', 'order', source, 'handler', 1)
   t.same(
     [...table.values()].map(({ source }) => source),
@@ -34,7 +34,7 @@ t.test('a full timer table evicts its oldest timer', async t => {
 })
 
 t.test('removing a client removes its timers', async t => {
-  const table = new TimerTable()
+  const table = new MessageTimers()
   table.record('default', 'order', 'a', 'h', 1)
   table.record('default', 'order', 'b', 'h', 1)
   table.record('default', 'order', 'b', 'a', 1)

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
-import { RoundRobin } from '../../../src/messaging/query/handler-selector.js'
+import { RoundRobinSelector } from '../../../src/messaging/query/handler-selector.js'
 import { HashRing, VIRTUAL_NODES_MAX } from '../../../src/messaging/routing/consistent-hash.js'
 import { selectBestTagMatches } from '../../../src/messaging/routing/tag-preference.js'
 
@@ -150,7 +150,7 @@ t.test(
 )
 
 t.test('round-robin keeps rotating when candidates come and go', async t => {
-  const selected = new RoundRobin()
+  const selected = new RoundRobinSelector()
   const counts = new Map<string, number>()
   for (let index = 0; index < 9; index++) {
     const chosen = selected.next(['a', 'b', 'c'])!

@@ -12,9 +12,9 @@ import {
 } from '../../../src/storage/segments/format/event-frames.js'
 import {
   decodeRecordHeader,
+  findUnsupportedFormat,
   RECORD_HEADER_BYTES,
-  RecordHeaderEncoder,
-  unsupportedFormat
+  RecordHeaderEncoder
 } from '../../../src/storage/segments/format/record-header.js'
 import { crc32Of4Bytes, crc32Of8Bytes } from '../../../src/storage/segments/format/short-crc32.js'
 import { parseSegmentFileName, segmentFileName } from '../../../src/storage/segments/segment.js'
@@ -120,7 +120,7 @@ t.test('any bit flip in a record header is detected', async t => {
   }
   t.not(decodeRecordHeader(header, 0), undefined)
   header[1] = 9
-  t.equal(unsupportedFormat(header, 0), 9)
+  t.equal(findUnsupportedFormat(header, 0), 9)
 })
 
 t.test('the block index finds the block of an event by token and by position', async t => {

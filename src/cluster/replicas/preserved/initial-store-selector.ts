@@ -2,12 +2,12 @@ import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
 import { reasonOf, sleep } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { InitialStore } from '../../metadata/change.js'
-import type { ComponentOptions } from '../../metadata/component-options.js'
+import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import type { PreservedContext } from '../../metadata/records.js'
 import type { PreservedStoreInfo, PreservedStoreRequest, PreservedStoreResponse } from '../../rpc/protocol.js'
 
 export interface InitialStoreSelectorOptions
-  extends Pick<ComponentOptions, 'node' | 'metadata' | 'connected' | 'clock'> {
+  extends Pick<ClusterDeps, 'node' | 'metadata' | 'connected' | 'clock'> {
   readonly query: (node: string, request: PreservedStoreRequest) => Promise<PreservedStoreResponse>
 }
 

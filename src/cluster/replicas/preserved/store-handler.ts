@@ -1,12 +1,12 @@
 import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
 import {
-  findTransactionStamp,
+  findTransactionHeader,
   OfflineSegments,
-  readTransactionStamp,
+  readTransactionHeader,
   StorageCorruptionError
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ComponentOptions } from '../../metadata/component-options.js'
+import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import type {
   PreservedStoreRequest,
   PreservedStoreResponse,
@@ -14,7 +14,7 @@ import type {
   TransactionLookupResponse
 } from '../../rpc/protocol.js'
 
-export interface PreservedStoreHandlerOptions extends ComponentOptions {
+export interface PreservedStoreHandlerOptions extends ClusterDeps {
   /** Returns whether this node has applied the deletion of the context with this id, and has finished preserving its replica. */
   readonly hasPreserved: (contextId: number) => boolean
 }
@@ -51,7 +51,7 @@ export class PreservedStoreHandler {
     if (token < firstToken || token >= nextToken) return { nextToken }
     const active = segments.summaries().at(-1)!
     await segments.flush()
-    const stamp = await findTransactionStamp(token, visit =>
+    const stamp = await findTransactionHeader(token, visit =>
       token >= active.segment
         ? new OfflineSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
@@ -59,7 +59,7 @@ export class PreservedStoreHandler {
       // If the record is corrupt, fall back to its header. Failing here could cause a deadlock: the caller could not rejoin, but the repair
       // or --accept-loss may need the caller to take part.
       if (!(error instanceof StorageCorruptionError)) throw error
-      const found = await readTransactionStamp(segments.integrity.source, segments.segmentOf(token), token)
+      const found = await readTransactionHeader(segments.integrity.source, segments.segmentOf(token), token)
       if (found === undefined) throw error
       return found
     })

@@ -3,14 +3,14 @@ import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/ind
 import type { QuarantinedEvents, QuarantinedRange, QuarantineEntry } from '../../../eventstore/index.js'
 import { DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
-import { type Justification, StorageCorruptionError } from '../../../storage/index.js'
+import { type DeletionEvidence, StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ComponentOptions } from '../../metadata/component-options.js'
+import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import { checkName } from '../../metadata/names.js'
 import type { AttestRequest, AttestResponse, ContextFailure } from '../../rpc/protocol.js'
 import { fullHistoryMembers } from './replica-attester.js'
 
-export interface QuarantineManagerOptions extends ComponentOptions {
+export interface QuarantineManagerOptions extends ClusterDeps {
   /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
   readonly attest: (node: string | PeerAddress, request: AttestRequest) => Promise<AttestResponse>
 }
@@ -298,7 +298,7 @@ export class QuarantineManager {
     return { missing: reasons.join('; ') || 'no other member is known' }
   }
 
-  #purge(state: EntryState, evidence: Justification): Promise<undefined> {
+  #purge(state: EntryState, evidence: DeletionEvidence): Promise<undefined> {
     const { eventStore, log } = this.options
     const { id, context } = state.entry
     return this.#locked(state, async () => {

@@ -3,12 +3,12 @@ import type { Member } from '../../../consensus/index.js'
 import { appendAwareThrottle, type ContextStore, findPlaceholderTokens } from '../../../eventstore/index.js'
 import { Mutex, reasonOf } from '../../../kernel/index.js'
 import {
-  findTransactionStamp,
+  findTransactionHeader,
   OfflineSegments,
   StorageCorruptionError,
   type TransactionRecord
 } from '../../../storage/index.js'
-import type { ComponentOptions } from '../../metadata/component-options.js'
+import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../../metadata/records.js'
 import type { AttestRequest, AttestResponse } from '../../rpc/protocol.js'
@@ -32,7 +32,7 @@ export class ReplicaAttester {
   /** Serialises attestations. Its queue is bounded, because each peer sends one request at a time. */
   readonly #mutex = new Mutex()
 
-  constructor(private readonly options: ComponentOptions) {}
+  constructor(private readonly options: ClusterDeps) {}
 
   /** Verifies the requested range. If this node cannot attest it, resolves with the reason rather than rejecting. */
   async attest(request: AttestRequest): Promise<AttestResponse> {
@@ -123,7 +123,7 @@ export class ReplicaAttester {
     const own =
       holder &&
       to > segments.firstToken &&
-      (await findTransactionStamp(to - 1, visit => files.scan(holder, visit)))
+      (await findTransactionHeader(to - 1, visit => files.scan(holder, visit)))
     if (!own) throw new Error('retention has deleted these events, so they cannot be compared')
     if (!isDeepStrictEqual(own, last)) throw new Error(`it has a different event at token ${to - 1}`)
   }

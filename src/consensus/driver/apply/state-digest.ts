@@ -2,7 +2,7 @@ import type { Index } from '../../core/index.js'
 import type { StateDigestValue } from '../../ports.js'
 
 /** The state digest after applying the entry at `index`. */
-export interface IndexedDigest extends StateDigestValue {
+export interface DigestAtIndex extends StateDigestValue {
   readonly index: Index
 }
 
@@ -19,7 +19,7 @@ export class StateDigest {
   #since: Index = 0
   #value = 0
   #index: Index = 0
-  #expected: IndexedDigest | undefined
+  #expected: DigestAtIndex | undefined
 
   constructor(
     index: Index,
@@ -55,13 +55,13 @@ export class StateDigest {
   }
 
   /** Compares the leader's digest with this replica's once its index is applied. Ignores a digest whose index has already been passed. */
-  expect(leaderDigest: IndexedDigest): void {
+  expect(leaderDigest: DigestAtIndex): void {
     if (leaderDigest.index === this.#index) this.#compare(leaderDigest)
     // Keep the first pending digest. If newer digests replaced it, a lagging replica would never catch up and make a comparison.
     else if (leaderDigest.index > this.#index) this.#expected ??= leaderDigest
   }
 
-  #compare({ index, since, value }: IndexedDigest): void {
+  #compare({ index, since, value }: DigestAtIndex): void {
     if (since !== this.#since) {
       this.#since = since
       this.#value = value | 0

@@ -10,7 +10,7 @@ const EXCESS_MAX = 2
 /** On each check, a node transfers this fraction of the groups that it leads beyond its fair share, and at least one. */
 const EXCESS_FRACTION = 1 / 4
 
-export interface BalancerGroup {
+export interface BalanceableGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'failure'>
   readonly peers: Pick<GroupPeers, 'leaderNode' | 'canTakeOver'>
   readonly preferredLeader: Pick<PreferredLeader, 'isSettled'>
@@ -18,7 +18,7 @@ export interface BalancerGroup {
 }
 
 interface Transfer {
-  readonly group: BalancerGroup
+  readonly group: BalanceableGroup
   readonly node: string
 }
 
@@ -35,7 +35,7 @@ export class LeaderBalancer {
     private readonly applyLagMax: number
   ) {}
 
-  check(groups: Iterable<{ readonly components: BalancerGroup }>, nowMs: number): void {
+  check(groups: Iterable<{ readonly components: BalanceableGroup }>, nowMs: number): void {
     if (this.intervalMs === 0 || nowMs < this.#nextMs) return
     this.#nextMs = nowMs + this.intervalMs
     const shared = Array.from(groups, ({ components }) => components).filter(
@@ -63,7 +63,7 @@ export class LeaderBalancer {
  * Returns the possible leadership transfers for a group. A target must be an active voter, have a working disk, and not be far behind. A
  * target with a lower priority than this node is excluded, because it would transfer leadership straight back.
  */
-function findTransfers(group: BalancerGroup, applyLagMax: number): Transfer[] {
+function findTransfers(group: BalanceableGroup, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica
   const { tracker, log, leadTransferee } = core.raft
   if (leadTransferee !== NONE) return []
@@ -77,7 +77,10 @@ function findTransfers(group: BalancerGroup, applyLagMax: number): Transfer[] {
     .map(({ node }) => ({ group, node }))
 }
 
-function countLedGroups(groups: readonly BalancerGroup[], nodes: ReadonlySet<string>): Map<string, number> {
+function countLedGroups(
+  groups: readonly BalanceableGroup[],
+  nodes: ReadonlySet<string>
+): Map<string, number> {
   const ledBy = new Map([...nodes].map(node => [node, 0]))
   for (const { peers } of groups) {
     const { leaderNode = '' } = peers

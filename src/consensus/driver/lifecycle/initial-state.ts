@@ -18,7 +18,7 @@ import type { LogCache } from '../log/log-cache.js'
 import {
   createBootstrapEntries,
   findMemberId,
-  hasOneMember,
+  hasSingleMember,
   isConfChange,
   isEmptyConf,
   singleNodeMembership,
@@ -89,7 +89,7 @@ export async function loadInitialState(
  */
 function withDigest(position: GroupPosition): GroupPosition {
   const { index, digest, membership } = position
-  const isAlone = membership === undefined || hasOneMember(membership)
+  const isAlone = membership === undefined || hasSingleMember(membership)
   return index === 0 || (digest === undefined && isAlone) ? { ...position, digest: 0 } : position
 }
 

@@ -1,7 +1,7 @@
 import { type LogEntry, type LogStorage, StorageFullError } from '../../../storage/index.js'
 import { EMPTY_HARD_STATE, EntryKind, type Index } from '../../core/index.js'
 import type { CommittedEntry, GroupPosition, Membership } from '../../ports.js'
-import { hasOneMember } from '../members/membership.js'
+import { hasSingleMember } from '../members/membership.js'
 
 const READ_BYTES = 4 * 1024 * 1024
 const NO_DATA = Buffer.alloc(0)
@@ -52,11 +52,11 @@ export class RecoveredLog {
    * entries has no membership yet. It counts as single-member if every running group on this node has a single member.
    */
   isSingleMember({ index, membership }: GroupPosition): boolean {
-    if (membership !== undefined) return hasOneMember(membership)
+    if (membership !== undefined) return hasSingleMember(membership)
     // Version 0.1.0 had no clustering, so its checkpoints have no membership.
     if (index > 0) return true
     const others = this.memberships()
-    return others.length > 0 && others.every(hasOneMember)
+    return others.length > 0 && others.every(hasSingleMember)
   }
 
   /** Returns whether this member has lost its votes: its checkpoint lists other members, but its log has no hard state. */

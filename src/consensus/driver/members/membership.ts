@@ -143,7 +143,7 @@ export function createBootstrapEntries({ conf, members }: Membership): Entry[] {
   }))
 }
 
-export function hasOneMember(membership: Membership): boolean {
+export function hasSingleMember(membership: Membership): boolean {
   return membership.members.length === 1 && isSoleVoter(membership)
 }
 

@@ -9,7 +9,7 @@ import {
   type Term
 } from '../../core/index.js'
 import type { LogHead, Member } from '../../ports.js'
-import type { IndexedDigest } from '../apply/state-digest.js'
+import type { DigestAtIndex } from '../apply/state-digest.js'
 import type { LogHistory } from '../history/log-history.js'
 import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
 
@@ -154,7 +154,7 @@ export function decodeForkNotice({ index, term }: Message): LogHead {
 
 export function encodeStateDigest(
   { to, from, term }: Envelope,
-  { index, since, value }: IndexedDigest
+  { index, since, value }: DigestAtIndex
 ): Message {
   const message = new Message(MessageType.stateDigest, to, from)
   message.term = term
@@ -164,7 +164,7 @@ export function encodeStateDigest(
   return message
 }
 
-export function decodeStateDigest({ type, index, hint, context }: Message): IndexedDigest | undefined {
+export function decodeStateDigest({ type, index, hint, context }: Message): DigestAtIndex | undefined {
   return type === MessageType.stateDigest ? { index, since: hint, value: context } : undefined
 }
 

@@ -1,4 +1,4 @@
-import { type BalancerGroup, LeaderBalancer } from '../leadership/leader-balancer.js'
+import { type BalanceableGroup, LeaderBalancer } from '../leadership/leader-balancer.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { DiskWatchdog } from '../log/disk-watchdog.js'
 import type { ConsensusMetrics } from '../metrics.js'
@@ -9,7 +9,7 @@ import type { Quiescence } from './quiescence.js'
 
 export interface SupervisedGroup {
   readonly id: number
-  readonly components: BalancerGroup & {
+  readonly components: BalanceableGroup & {
     readonly quiescence: Pick<Quiescence, 'isQuiescent' | 'update'>
     readonly leadership: Pick<Leadership, 'transferIfQuorumRemains'>
   }

@@ -3,7 +3,7 @@ import type { SegmentSummary } from '../../../storage/index.js'
 import type { CoreDeps } from '../event-store-options.js'
 import type { PortableCheckpoint } from '../state-schema.js'
 import { encodeKeyValue } from '../transfer/chunks.js'
-import { relativeKey } from '../transfer/key-space-scan.js'
+import { toRelativeKey } from '../transfer/key-space-scan.js'
 
 /** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
 export interface PinnedContext {
@@ -72,7 +72,7 @@ export class PinnedState {
         if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }
         chunk = { group, items: [], bytes: 0 }
       }
-      const item = encodeKeyValue(relativeKey(key), value)
+      const item = encodeKeyValue(toRelativeKey(key), value)
       chunk.items.push(item)
       chunk.bytes += item.length
     }

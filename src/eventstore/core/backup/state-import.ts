@@ -3,7 +3,7 @@ import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpoin
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { initialKeySpace, KeyKind } from '../state/keys.js'
 import { decodeKeyValues } from '../transfer/chunks.js'
-import { absoluteKey } from '../transfer/key-space-scan.js'
+import { toAbsoluteKey } from '../transfer/key-space-scan.js'
 
 /** Populates the empty state store of a stopped node from a backup. */
 export class StateImport {
@@ -42,6 +42,6 @@ export class StateImport {
 export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
   const batch = store.batch()
   for (const [key, value] of decodeKeyValues(items))
-    batch.put(absoluteKey(key, initialKeySpace(contextId)), value)
+    batch.put(toAbsoluteKey(key, initialKeySpace(contextId)), value)
   return batch.write({ sync: true })
 }

@@ -26,7 +26,7 @@ interface MutableRun {
 }
 
 /** A sample in the time index: every event before `token` has a timestamp of at most `timestampMaxMs`. */
-export interface TimePoint {
+export interface TimeIndexEntry {
   readonly token: number
   readonly timestampMaxMs: number
 }
@@ -36,7 +36,7 @@ const EVENTS_PER_TIME_POINT = 4096
 /** The in-memory aggregate and time index of one extent (see `storage/segments/format/segment-extent.ts`). */
 export class ExtentIndex {
   readonly #runs = new Map<string, MutableRun>()
-  readonly timePoints: TimePoint[] = []
+  readonly timePoints: TimeIndexEntry[] = []
   #nextToken: number
 
   constructor(
@@ -111,7 +111,7 @@ export function decodeRun(extent: number, value: Buffer): AggregateRun {
 export interface ExtentTimeIndex {
   readonly extent: number
   readonly timestampMaxMs: number
-  readonly timePoints: readonly TimePoint[]
+  readonly timePoints: readonly TimeIndexEntry[]
 }
 
 export function encodeTimeIndex(index: ExtentIndex): Buffer {
@@ -123,7 +123,7 @@ export function encodeTimeIndex(index: ExtentIndex): Buffer {
 }
 
 export function decodeTimeIndex(extent: number, value: Buffer): ExtentTimeIndex {
-  const timePoints: TimePoint[] = []
+  const timePoints: TimeIndexEntry[] = []
   for (let offset = 8; offset + 16 <= value.length; offset += 16) {
     timePoints.push({
       token: fromOrdered(decodeSortable(value, offset)),

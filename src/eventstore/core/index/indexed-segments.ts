@@ -15,8 +15,8 @@ import { scanFrames, type TransactionScan } from '../append/transaction-scan.js'
 import { BUCKET_BYTES, bucketRange, decodeSortable, KeyKind } from '../state/keys.js'
 import { AggregateIndex } from './aggregate-index.js'
 import { decodeTimeIndex, ExtentIndex, type ExtentTimeIndex, NO_TIMESTAMP } from './extent-index.js'
-import { writeIndexes } from './index-changes.js'
 import type { IndexMemory } from './index-memory.js'
+import { writeIndexes } from './index-writes.js'
 import { TimeIndex } from './time-index.js'
 
 /** A context's event segments together with their aggregate and time indexes. */

@@ -18,7 +18,7 @@ export interface StoredIndexOptions {
   readonly indexMemory: IndexMemory
 }
 
-/** Reads the indexes that checkpoints have written to the state store (see `index-changes.ts`), and caches the runs that it finds. */
+/** Reads the indexes that checkpoints have written to the state store (see `index-writes.ts`), and caches the runs that it finds. */
 export class StoredIndex {
   readonly #keyPrefix: string
 

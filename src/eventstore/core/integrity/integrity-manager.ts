@@ -13,8 +13,8 @@ import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
 import type { ContextDefinition, ContextRef, CoreDeps, CoreOptions } from '../event-store-options.js'
 import type { QuarantineOptions } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
-import { ClosedReplicaFiles, type ClosedReplicaFilesOptions } from './closed-replica-files.js'
-import type { OpenReplicaFiles } from './open-replica-files.js'
+import { OfflineReplicaFiles, type OfflineReplicaFilesOptions } from './offline-replica-files.js'
+import type { OnlineReplicaFiles } from './online-replica-files.js'
 import { updateOutdatedStub } from './outdated-stubs.js'
 import { type RecoverableEvents, RepairDirectories, type RepairDirectory } from './repair-directories.js'
 import { NO_REPAIR_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
@@ -33,7 +33,7 @@ export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 's
   readonly checkpointer: Checkpointer
   readonly spare: Pick<SpareSegments, 'sources'>
   /** Returns the files of all running replicas. */
-  readonly open: () => OpenReplicaFiles[]
+  readonly open: () => OnlineReplicaFiles[]
 }
 
 /** A replica on this node that has corrupt files. */
@@ -58,7 +58,7 @@ export class IntegrityManager {
   onChange: () => void = () => {}
   readonly #repairDirectories: RepairDirectories
   /** Replicas that cannot be opened because of corruption, by group. */
-  readonly #closed = new Map<number, ClosedReplicaFiles>()
+  readonly #closed = new Map<number, OfflineReplicaFiles>()
   /** Stub checks in progress, by group and segment. */
   readonly #stubChecks = new Map<string, Promise<void>>()
 
@@ -125,7 +125,7 @@ export class IntegrityManager {
   }
 
   /** Returns the hooks through which a running replica's segments report corruption and wait for repairs. */
-  repairCoordinator(replica: OpenReplicaFiles): RepairCoordinator {
+  repairCoordinator(replica: OnlineReplicaFiles): RepairCoordinator {
     return {
       changed: () => this.changed(),
       wait: (segment, closing) => this.repairer.wait(replica, segment, closing)
@@ -135,7 +135,9 @@ export class IntegrityManager {
   /** Schedules the repair of a replica that failed to open, and reopens it afterwards. Returns false if the file is in fact intact. */
   async repairClosedReplica(
     definition: ContextDefinition,
-    options: Pick<ClosedReplicaFilesOptions, 'expected' | 'reopen'> & { readonly location: QuarantineOptions }
+    options: Pick<OfflineReplicaFilesOptions, 'expected' | 'reopen'> & {
+      readonly location: QuarantineOptions
+    }
   ): Promise<boolean> {
     const { group } = definition
     const { deps, checkpointer } = this.options
@@ -144,7 +146,7 @@ export class IntegrityManager {
       // Reopening may have found another corrupt file and replaced this entry.
       if (this.#closed.get(group) === closed) this.#closed.delete(group)
     }
-    const closed: ClosedReplicaFiles | undefined = await ClosedReplicaFiles.inspect({
+    const closed: OfflineReplicaFiles | undefined = await OfflineReplicaFiles.inspect({
       ...deps,
       ...options.location,
       definition,

@@ -8,7 +8,7 @@ import type { QuarantineOptions } from '../removal/quarantine.js'
 import { bucketRange, initialKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { encodeKeyValue } from '../transfer/chunks.js'
-import { relativeKey } from '../transfer/key-space-scan.js'
+import { toRelativeKey } from '../transfer/key-space-scan.js'
 import { finishInstall, removeStagingDirectories } from '../transfer/segment-install.js'
 import { PreservedState } from './preserved-state.js'
 import { ReusableSegments } from './reusable-segments.js'
@@ -63,7 +63,7 @@ async function* readKeys(
 ): AsyncGenerator<Buffer> {
   for (const kind of keyKinds)
     for await (const [key, value] of store.iterate(bucketRange(kind, keySpace)))
-      yield encodeKeyValue(relativeKey(key), value)
+      yield encodeKeyValue(toRelativeKey(key), value)
 }
 
 /**

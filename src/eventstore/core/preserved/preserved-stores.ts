@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import type { GroupPosition } from '../../../consensus/index.js'
-import { OfflineSegments, type RecordSource, type TransactionStamp } from '../../../storage/index.js'
+import { OfflineSegments, type RecordSource, type TransactionHeader } from '../../../storage/index.js'
 import { importKeys } from '../backup/state-import.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
@@ -23,7 +23,7 @@ export interface LastEvent {
   /** Token of the last event, or -1 if the store is empty or all of its events have been deleted. */
   readonly token: number
   /** The transaction that holds the last event, if it is still in the files. */
-  readonly last: TransactionStamp | undefined
+  readonly last: TransactionHeader | undefined
 }
 
 /** Manages the event stores on this node that do not belong to any context. Each is identified by the path of its directory. */

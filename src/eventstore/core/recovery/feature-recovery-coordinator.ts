@@ -3,7 +3,7 @@ import type { TransactionRecord } from '../../../storage/index.js'
 import type { Feature, FeatureRecovery, RecoveryInput, RestoredEntry } from '../feature.js'
 import type { FeatureSet } from '../feature-set.js'
 import type { KeyChange } from '../state/keys.js'
-import type { SavedFeatures } from '../state-schema.js'
+import type { FeatureCheckpoints } from '../state-schema.js'
 
 /** Coordinates the features during recovery. Each feature can claim a lost transaction that was stored by one of its own log entries. */
 export class FeatureRecoveryCoordinator {
@@ -12,13 +12,13 @@ export class FeatureRecoveryCoordinator {
   private constructor(
     private readonly features: readonly Feature[],
     private readonly lost: RecoveryInput,
-    private readonly saved: SavedFeatures
+    private readonly saved: FeatureCheckpoints
   ) {}
 
   static async begin(
     features: FeatureSet,
     lost: RecoveryInput,
-    checkpoint: SavedFeatures | undefined
+    checkpoint: FeatureCheckpoints | undefined
   ): Promise<FeatureRecoveryCoordinator> {
     const recovering = new FeatureRecoveryCoordinator(features.all, lost, features.savedFeatures(checkpoint))
     for (const { name, recover } of features.all) {
@@ -54,7 +54,7 @@ export class FeatureRecoveryCoordinator {
    * Returns the saved values and key changes for a checkpoint that includes the claimed entries. If the context's state was lost,
    * `lostBefore` is the first token in the event files. Otherwise it is 0.
    */
-  async finish(lostBefore: number): Promise<{ saved: SavedFeatures; changes: Iterable<KeyChange> }> {
+  async finish(lostBefore: number): Promise<{ saved: FeatureCheckpoints; changes: Iterable<KeyChange> }> {
     const saved = { ...this.saved }
     for (const [name, recovery] of this.#recoveries) saved[name] = await recovery.finish()
     for (const { name, recoverDeleted } of this.features)

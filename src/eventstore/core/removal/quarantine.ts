@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
 import {
-  type Justification,
+  type DeletionEvidence,
   openIfExists,
   parseSegmentFileName,
   removeSegments
@@ -179,7 +179,7 @@ export class Quarantine {
   }
 
   /** Permanently deletes an entry. Its metadata is deleted last, so that an interrupted purge can be retried with the same evidence. */
-  async purge({ directory }: QuarantineEntry, evidence: Justification): Promise<void> {
+  async purge({ directory }: QuarantineEntry, evidence: DeletionEvidence): Promise<void> {
     const { fs, suffix } = this.options
     assert(
       dirname(directory) === this.#root || basename(directory).startsWith(SIBLING_PREFIX),

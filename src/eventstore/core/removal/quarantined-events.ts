@@ -8,7 +8,7 @@ import {
   readIntactEvents,
   StorageCorruptionError,
   type TokenRange,
-  type TransactionStamp
+  type TransactionHeader
 } from '../../../storage/index.js'
 import { hasClassicEvents } from '../append/transaction-scan.js'
 import { LOG_START } from '../checkpoint/checkpointer.js'
@@ -29,7 +29,7 @@ export interface QuarantinedEvents {
   /** One range per non-empty file, in token order. If a file is missing, its tokens are counted in the preceding range. */
   readonly ranges: readonly QuarantinedRange[]
   /** The last transaction of the last range. */
-  readonly last: TransactionStamp | undefined
+  readonly last: TransactionHeader | undefined
   /** Set to the path of the newest file if that file is corrupt. The last token of the entry is then unknown. */
   readonly corruptFile?: string
 }
@@ -51,7 +51,7 @@ export class QuarantineReader {
     const { fs, suffix, quarantine } = this.options
     const location = { fs, directory, suffix }
     const ranges: QuarantinedRange[] = []
-    let last: TransactionStamp | undefined
+    let last: TransactionHeader | undefined
     let to = 0
     for (const path of (await quarantine.eventFiles(directory)).reverse()) {
       const from = parseSegmentFileName(basename(path), suffix)!

@@ -6,7 +6,7 @@ import {
   StorageCorruptionError,
   StorageFullError,
   TEMPORARY_FILES,
-  type TransactionStamp
+  type TransactionHeader
 } from '../../../storage/index.js'
 import type { ContextDefinition } from '../event-store-options.js'
 import { writePreservedStore } from '../preserved/preserve.js'
@@ -59,11 +59,11 @@ export class ReplicaFiles {
   }
 
   /** Returns the newest transaction that a closed replica's files hold beyond its checkpoint, or undefined if there is none. */
-  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
+  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionHeader | undefined> {
     const { checkpointer } = this.options
     const checkpoint = checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined
     const replica = await this.locate(definition)
-    let newest: TransactionStamp | undefined
+    let newest: TransactionHeader | undefined
     await findUncheckpointedTransactions(replica, checkpoint?.segments, ({ events: _, ...stamp }) => {
       newest = stamp
     })

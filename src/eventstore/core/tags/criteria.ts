@@ -6,7 +6,7 @@ import {
   wrapMessage
 } from '../../../wire/index.js'
 import type { TimeSlicer } from '../read/time-slicer.js'
-import { nameTerm, type Term, tagTerm } from './terms.js'
+import { readNameTerm, readTagTerm, type Term } from './terms.js'
 
 /** Matches an event that has all of the `tags` and, unless `names` is empty, one of the `names`. */
 export interface Criterion {
@@ -122,8 +122,8 @@ function readCriterion(criterion: FieldReader, termsMax: number): Criterion {
   while (criterion.find(TAGS_AND_NAMES)) {
     const reader = criterion.message()
     for (let field = reader.next(); field !== 0; field = reader.next()) {
-      if (field === CriterionField.tag) tags.push(tagTerm(reader.message()))
-      else if (field === CriterionField.name) names.push(nameTerm(reader))
+      if (field === CriterionField.tag) tags.push(readTagTerm(reader.message()))
+      else if (field === CriterionField.name) names.push(readNameTerm(reader))
       else reader.skip(field)
       if (tags.length + names.length > termsMax) return { tags, names }
     }

@@ -32,10 +32,10 @@ export function eventTerms(stored: Buffer): Term[] {
   const terms = [NO_NAME]
   const reader = new FieldReader(stored, 1)
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === TaggedEventField.tag) terms.push(tagTerm(reader.message()))
+    if (field === TaggedEventField.tag) terms.push(readTagTerm(reader.message()))
     else if (field === TaggedEventField.event) {
       const event = reader.message()
-      while (event.find(NAME)) terms[0] = nameTerm(event)
+      while (event.find(NAME)) terms[0] = readNameTerm(event)
     } else reader.skip(field)
   }
   return terms
@@ -64,13 +64,13 @@ export function decodeKeyField(field: string): Buffer | undefined {
 }
 
 /** Reads the string at the reader's position, and returns it as the term of a name. */
-export function nameTerm(reader: FieldReader): Term {
+export function readNameTerm(reader: FieldReader): Term {
   const start = reader.bytes()
   return SCRATCH.toString('latin1', 0, writeField(reader.buffer, [start, reader.position], 0))
 }
 
 /** Reads a whole `Tag` message, and returns its term. */
-export function tagTerm(tag: FieldReader): Term {
+export function readTagTerm(tag: FieldReader): Term {
   const { key, value } = scanTag(tag)
   return SCRATCH.toString('latin1', 0, writeField(tag.buffer, key, writeField(tag.buffer, value, 0)))
 }

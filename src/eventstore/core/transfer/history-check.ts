@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
   ForkedStateError,
-  findTransactionStamp,
+  findTransactionHeader,
   OfflineSegments,
   type SegmentDirectory,
   type SegmentSummary,
   StorageCorruptionError,
-  type TransactionStamp
+  type TransactionHeader
 } from '../../../storage/index.js'
 import type { ContextState } from '../context-state.js'
 import type { SegmentStaging } from './segment-staging.js'
@@ -41,9 +41,9 @@ export async function requireSameHistory(
 async function readLastStamp(
   location: SegmentDirectory,
   last: SegmentSummary
-): Promise<TransactionStamp | undefined> {
+): Promise<TransactionHeader | undefined> {
   try {
-    return await findTransactionStamp(last.nextToken - 1, visit =>
+    return await findTransactionHeader(last.nextToken - 1, visit =>
       new OfflineSegments(location).scan(last, visit)
     )
   } catch (error) {

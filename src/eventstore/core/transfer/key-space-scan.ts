@@ -16,12 +16,12 @@ const COMPARED_BYTES_MAX = 4 * RANGE_BYTES
 const NOTHING = Buffer.alloc(0)
 
 /** Strips the key space from a key, which makes it a relative key. Relative keys sort in the same order as absolute keys. */
-export function relativeKey(key: Buffer): Buffer {
+export function toRelativeKey(key: Buffer): Buffer {
   return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
 }
 
-/** Inserts a key space into a relative key. This is the inverse of `relativeKey`. */
-export function absoluteKey(relative: Buffer, keySpace: number): Buffer {
+/** Inserts a key space into a relative key. This is the inverse of `toRelativeKey`. */
+export function toAbsoluteKey(relative: Buffer, keySpace: number): Buffer {
   return Buffer.concat([contextBucket(relative.readUInt8(0), keySpace), relative.subarray(1)])
 }
 
@@ -61,7 +61,7 @@ export class KeySpaceScan {
     for (const range of have) {
       if (at.compare(range.start) < 0) yield* this.#changedUpTo(range.start)
       yield* this.#compared(range)
-      if (isLastRange(range.end)) return
+      if (isLastKeyRange(range.end)) return
       at = range.end
     }
     yield* this.#changedUpTo(undefined)
@@ -77,7 +77,7 @@ export class KeySpaceScan {
   }
 
   async *#compared(range: KeyRangeDigest): AsyncGenerator<RangeChunk> {
-    const end = isLastRange(range.end) ? undefined : range.end
+    const end = isLastKeyRange(range.end) ? undefined : range.end
     const { items, last } = await this.#take(end, COMPARED_BYTES_MAX)
     if (await this.#hasItem(end)) {
       yield* splitIntoChunks(last!, items)
@@ -127,7 +127,7 @@ export class KeySpaceScan {
       this.#reading = reading
       const next = await reading
       if (next.done === true) this.#current++
-      else this.#peeked = [relativeKey(next.value[0]), next.value[1]]
+      else this.#peeked = [toRelativeKey(next.value[0]), next.value[1]]
     }
     assert(!this.#closed, 'the key space scan is closed')
     if (this.#peeked === undefined) return false
@@ -136,7 +136,7 @@ export class KeySpaceScan {
 }
 
 /** Returns whether `end` marks the last range. An empty `end` means that the range extends to the end of the key space. */
-export function isLastRange(end: Buffer): boolean {
+export function isLastKeyRange(end: Buffer): boolean {
   return end.length === 0
 }
 

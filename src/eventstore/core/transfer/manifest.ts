@@ -1,9 +1,9 @@
 import type { SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { SavedFeatures } from '../state-schema.js'
+import type { FeatureCheckpoints } from '../state-schema.js'
 
 /** Describes a context's checkpoint, without its keys. The sender offers it to the receiver as JSON. */
-export interface TransferManifest extends SavedFeatures {
+export interface TransferManifest extends FeatureCheckpoints {
   readonly format: number
   readonly contextId: number
   /** The sealed segments in token order, followed by the active segment. */

@@ -1,14 +1,14 @@
 import assert from 'node:assert'
 import { join } from 'node:path'
 import {
-  findTransactionStamp,
+  findTransactionHeader,
   isSameSegment,
   OfflineSegments,
   type OpenFile,
   type SegmentSummary,
   StorageCorruptionError,
   segmentFileName,
-  type TransactionStamp,
+  type TransactionHeader,
   truncateEventFile,
   unlinkEventFile,
   verifySegment,
@@ -105,11 +105,11 @@ export class SegmentStaging {
   }
 
   /** Returns the received transaction that holds `token`, or undefined if its segment was not received or is only a stub. */
-  async stampAt(token: number): Promise<TransactionStamp | undefined> {
+  async stampAt(token: number): Promise<TransactionHeader | undefined> {
     const offered = this.offered.findLast(({ segment }) => segment <= token)
     if (offered === undefined || !this.#staged.has(offered.segment)) return undefined
     const files = new OfflineSegments({ ...this.options, directory: this.#directory })
-    return findTransactionStamp(token, visit => files.scan(offered, visit))
+    return findTransactionHeader(token, visit => files.scan(offered, visit))
   }
 
   /** Fsyncs the directory entries of the received files. After this, they only need to be moved to the context's directory. */

@@ -3,7 +3,7 @@ import type { KeyValueStore } from '../../../storage/index.js'
 import { contextBucket, prefixEnd } from '../state/keys.js'
 import { purgeRange } from '../state/purge.js'
 import { decodeKeyValues, type RangeChunk } from './chunks.js'
-import { absoluteKey, isLastRange, rangeDigest } from './key-space-scan.js'
+import { isLastKeyRange, rangeDigest, toAbsoluteKey } from './key-space-scan.js'
 import type { KeyRangeDigest } from './manifest.js'
 
 const START = Buffer.alloc(0)
@@ -55,7 +55,7 @@ export class StateStaging {
       await this.#replace(chunk.end, items)
     }
     this.#at = chunk.end
-    this.#complete = isLastRange(chunk.end)
+    this.#complete = isLastKeyRange(chunk.end)
   }
 
   #reuse(end: Buffer): void {
@@ -69,7 +69,7 @@ export class StateStaging {
     const start = this.#at
     if (this.#earlier.length > 0) await this.#removeEarlier(start, end)
     const batch = this.store.batch()
-    for (const [key, value] of decodeKeyValues(items)) batch.put(absoluteKey(key, this.keySpace), value)
+    for (const [key, value] of decodeKeyValues(items)) batch.put(toAbsoluteKey(key, this.keySpace), value)
     if (batch.length === 0) batch.discard()
     else await batch.write({ sync: false })
     this.#done.push({ start, end, digest: rangeDigest(items) })
@@ -82,7 +82,7 @@ export class StateStaging {
     for (const kind of this.keyKinds) {
       const bucket = contextBucket(kind, this.keySpace)
       const startsAbove = start.length > 0 && start[0]! > kind
-      const endsBelow = !isLastRange(end) && end[0]! < kind
+      const endsBelow = !isLastKeyRange(end) && end[0]! < kind
       if (startsAbove || endsBelow) continue
       const gte = start[0] === kind ? this.#after(start) : bucket
       await purgeRange(this.store, { gte, lt: end[0] === kind ? this.#after(end) : prefixEnd(bucket) })
@@ -90,10 +90,10 @@ export class StateStaging {
   }
 
   #after(relative: Buffer): Buffer {
-    return Buffer.concat([absoluteKey(relative, this.keySpace), ZERO])
+    return Buffer.concat([toAbsoluteKey(relative, this.keySpace), ZERO])
   }
 }
 
 function isAbove(range: KeyRangeDigest, end: Buffer): boolean {
-  return !isLastRange(end) && range.start.compare(end) >= 0
+  return !isLastKeyRange(end) && range.start.compare(end) >= 0
 }

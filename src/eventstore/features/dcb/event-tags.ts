@@ -5,9 +5,9 @@ import {
   decodeTagKey,
   encodeTerm,
   eventTerms,
+  readTagTerm,
   TaggedEventField,
-  type Term,
-  tagTerm
+  type Term
 } from '../../core/tags/terms.js'
 
 /** The name and tags of an event: everything that criteria can match. */
@@ -34,7 +34,7 @@ export function readTags(message: Buffer): Map<Term, Buffer> {
   const reader = new FieldReader(message)
   while (reader.find(TaggedEventField.tag)) {
     const tag = reader.view()
-    tags.set(tagTerm(new FieldReader(tag)), tag)
+    tags.set(readTagTerm(new FieldReader(tag)), tag)
   }
   return tags
 }

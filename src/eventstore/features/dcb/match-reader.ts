@@ -1,6 +1,6 @@
 import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
 import type { MatchedEvent } from '../../core/tags/criteria.js'
-import { decodeFileOffset, decodeSizeBound, type IndexMatch } from './index/posting-list.js'
+import { decodeFileOffset, decodeSizeUpperBound, type IndexMatch } from './index/posting-list.js'
 
 /** Limits on a single read. They bound the memory that a stalled reader holds, unless one event alone exceeds the byte limit. */
 export const EVENTS_PER_READ = 128
@@ -14,7 +14,7 @@ export async function readEventAt(segments: EventSegments, token: number): Promi
 
 /** Returns whether this single event may be larger than `BYTES_PER_READ`. */
 export function isLargeEvent({ location }: IndexMatch): boolean {
-  return location !== undefined && decodeSizeBound(location) > BYTES_PER_READ
+  return location !== undefined && decodeSizeUpperBound(location) > BYTES_PER_READ
 }
 
 /** Reads the events of `matches`, starting at index `start`. Returns as many events as fit in one read, and at least one. */
@@ -33,7 +33,7 @@ export async function readMatches(
   let bytes = 0
   for (const { token, location } of next) {
     if (location === undefined || token >= nextToken) break
-    bytes += decodeSizeBound(location)
+    bytes += decodeSizeUpperBound(location)
     if (bytes > BYTES_PER_READ && positions.length > 0) break
     positions.push(decodeFileOffset(location))
   }

@@ -2,7 +2,7 @@ import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import { encodeSortable } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import type { SavedFeatures } from '../../core/state-schema.js'
+import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import { prepareDeletion } from './prepare-deletion.js'
 import {
   DELETION_FEATURE_VERSION,
@@ -116,6 +116,6 @@ export const retentionFeature = defineFeature({
 })
 
 /** Returns the first undeleted token of a checkpoint or manifest. Intended for tools that run without an event store. */
-export function firstTokenOfCheckpoint(saved: SavedFeatures | undefined): number {
+export function firstTokenOfCheckpoint(saved: FeatureCheckpoints | undefined): number {
   return (saved?.[NAME] as SavedRetention | undefined)?.deletedBefore ?? 0
 }

@@ -16,7 +16,7 @@ export interface StreamGeneration {
 }
 
 /** A generation that a reset or resize has superseded. */
-export interface EarlierGeneration extends StreamGeneration {
+export interface SupersededGeneration extends StreamGeneration {
   /** How to treat the events that this generation has handled: they are skipped after a resize, and marked as replays after a reset. */
   readonly handled: 'skip' | 'replay'
 }
@@ -26,7 +26,7 @@ export interface StreamRecord extends StreamGeneration {
   readonly id: string
   readonly definition: StreamDefinition
   /** Superseded generations. Each is retained until all current segments have advanced past its positions. */
-  readonly earlier: readonly EarlierGeneration[]
+  readonly earlier: readonly SupersededGeneration[]
   /** The errors that clients have reported, by segment. */
   readonly errors: Readonly<Record<number, string>>
 }
@@ -83,10 +83,10 @@ export function withProgress(record: StreamRecord, progress: readonly SegmentPro
  * new. `hash` is the hash of the event's sequence key.
  */
 export function classifyRedelivery(
-  earlier: readonly EarlierGeneration[],
+  earlier: readonly SupersededGeneration[],
   token: number,
   hash: number
-): EarlierGeneration['handled'] | undefined {
+): SupersededGeneration['handled'] | undefined {
   let treatment: 'replay' | undefined
   for (const { positions, handled } of earlier) {
     // An event without a hash belongs to every segment.
@@ -101,7 +101,7 @@ export function classifyRedelivery(
  * Returns the earlier generations plus the current one. If there are more than `EARLIER_MAX`, the earlier generation with the least
  * progress is dropped. The events that it handled may then be redelivered.
  */
-function allGenerations({ earlier, generation, positions }: StreamRecord): EarlierGeneration[] {
+function allGenerations({ earlier, generation, positions }: StreamRecord): SupersededGeneration[] {
   const retained = [...earlier].sort((a, b) => highest(b) - highest(a)).slice(0, EARLIER_MAX - 1)
   return [...retained, { generation, positions, handled: 'skip' }]
 }

@@ -27,11 +27,11 @@ export interface ChangeBounds {
   readonly growthBytes: number
   readonly eventBytesMax: number
   /** Set if any event gets a later timestamp. */
-  readonly postdated?: PostdatedEvents | undefined
+  readonly postdated?: TimestampIncrease | undefined
 }
 
 /** Summarizes the events whose timestamps were moved forward: their lowest token and their latest new timestamp. */
-export interface PostdatedEvents {
+export interface TimestampIncrease {
   readonly token: number
   readonly timestampMs: number
 }

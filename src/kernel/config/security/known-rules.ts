@@ -1,7 +1,7 @@
 import { isWildcard } from '../../address.js'
 import {
+  ACCESS_CONTROL_REMEDY,
   type ActiveProtections,
-  ENABLE_ACCESS_CONTROL,
   evaluateUnsupportedEncryption,
   evaluateUnsupportedLogin,
   isDisabledValue,
@@ -102,7 +102,7 @@ function evaluateToken(
 ): RuleOutcome | undefined {
   if (!hasAccessControl)
     return warn(
-      `has no effect because access control is disabled, so anyone has full access. ${ENABLE_ACCESS_CONTROL}, or remove this property`
+      `has no effect because access control is disabled, so anyone has full access. ${ACCESS_CONTROL_REMEDY}, or remove this property`
     )
   if (/^\$\{[^}]+\}$/.test(value))
     return refuse(

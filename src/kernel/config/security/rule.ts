@@ -47,7 +47,7 @@ export function isDisabledValue(value: string): boolean {
   return /^(|false|no|off|0|none|disabled)$/i.test(value)
 }
 
-export const ENABLE_ACCESS_CONTROL = 'Set axoniq.axonserver.accesscontrol.enabled=true'
+export const ACCESS_CONTROL_REMEDY = 'Set axoniq.axonserver.accesscontrol.enabled=true'
 
 /** Evaluates a setting for an unsupported login method. Ignoring the setting is safe only if access control is enabled. */
 export function evaluateUnsupportedLogin({ hasAccessControl }: ActiveProtections): RuleOutcome {
@@ -56,7 +56,7 @@ export function evaluateUnsupportedLogin({ hasAccessControl }: ActiveProtections
         'configures a login method that Myelin does not support. Only registered users and applications can log in'
       )
     : refuse(
-        `configures a login method that Myelin does not support, and access control is disabled, so anyone would have access. ${ENABLE_ACCESS_CONTROL}, and register users with myelin register-user`
+        `configures a login method that Myelin does not support, and access control is disabled, so anyone would have access. ${ACCESS_CONTROL_REMEDY}, and register users with myelin register-user`
       )
 }
 

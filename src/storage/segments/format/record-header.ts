@@ -76,7 +76,7 @@ export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader 
 }
 
 /** Returns the header's format number if that format is unsupported, and otherwise undefined. Used for error messages. */
-export function unsupportedFormat(bytes: Buffer, offset: number): number | undefined {
+export function findUnsupportedFormat(bytes: Buffer, offset: number): number | undefined {
   const format = bytes[offset + 1]
   return bytes[offset] === RECORD_KIND && format !== RECORD_FORMAT ? format : undefined
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
-import { isJustifiedBy, type Justification, truncateEventFile } from '../../event-file-guard.js'
+import { type DeletionEvidence, isDeletionJustified, truncateEventFile } from '../../event-file-guard.js'
 import type { FileSystem } from '../../file-system.js'
 import type { SegmentSummary } from '../types.js'
 import { readU64 } from './record-header.js'
@@ -26,10 +26,10 @@ export async function writeStub(fs: FileSystem, path: string, summary: SegmentSu
 export async function shrinkToStub(
   fs: FileSystem,
   { path, summary }: { readonly path: string; readonly summary: SegmentSummary },
-  evidence: Justification
+  evidence: DeletionEvidence
 ): Promise<void> {
   assert(
-    isJustifiedBy(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
+    isDeletionJustified(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
     'the justification must permit truncation before the file is overwritten'
   )
   const file = await fs.open(path, 'write')

@@ -28,7 +28,7 @@ export interface SectionRange {
 export const SHIFT_COUNT_RANGE: SectionRange = { offset: 0, bytes: 4 + CRC_BYTES }
 
 /** Returns the range of the directory in a table with this many shifts. */
-export function shiftDirectoryRange(shifts: number): SectionRange {
+export function rangeOfShiftDirectory(shifts: number): SectionRange {
   return {
     offset: SHIFT_COUNT_RANGE.bytes,
     bytes: Math.ceil(shifts / SHIFTS_PER_PAGE) * SHIFT_BYTES + CRC_BYTES
@@ -36,8 +36,8 @@ export function shiftDirectoryRange(shifts: number): SectionRange {
 }
 
 /** Returns the range of a page in a table with this many shifts. */
-export function shiftPageRange(shifts: number, page: number): SectionRange {
-  const { offset, bytes } = shiftDirectoryRange(shifts)
+export function rangeOfShiftPage(shifts: number, page: number): SectionRange {
+  const { offset, bytes } = rangeOfShiftDirectory(shifts)
   const count = Math.min(SHIFTS_PER_PAGE, shifts - page * SHIFTS_PER_PAGE)
   return { offset: offset + bytes + page * PAGE_BYTES, bytes: count * SHIFT_BYTES + CRC_BYTES }
 }
@@ -64,9 +64,9 @@ export function verifyOrCorrectSection(bytes: Buffer): Buffer | undefined {
 export function decodeShifts(table: Buffer, verify = verifySection): Buffer | undefined {
   const read = ({ offset, bytes }: SectionRange) => verify(table.subarray(offset, offset + bytes))
   const shifts = read(SHIFT_COUNT_RANGE)?.readUInt32BE()
-  if (shifts === undefined || read(shiftDirectoryRange(shifts)) === undefined) return undefined
+  if (shifts === undefined || read(rangeOfShiftDirectory(shifts)) === undefined) return undefined
   const length = Math.ceil(shifts / SHIFTS_PER_PAGE)
-  const pages = Array.from({ length }, (_, page) => read(shiftPageRange(shifts, page)))
+  const pages = Array.from({ length }, (_, page) => read(rangeOfShiftPage(shifts, page)))
   return pages.every(page => page !== undefined) ? Buffer.concat(pages) : undefined
 }
 
@@ -121,7 +121,7 @@ export class ShiftTableWriter {
   encode(): Buffer {
     const directory = Buffer.concat(this.#pages.map(page => page.subarray(0, SHIFT_BYTES)))
     const pages = this.#pages.map((page, i) =>
-      page.subarray(0, shiftPageRange(this.#shifts, i).bytes - CRC_BYTES)
+      page.subarray(0, rangeOfShiftPage(this.#shifts, i).bytes - CRC_BYTES)
     )
     const contents = [u32(this.#shifts), directory, ...pages]
     return Buffer.concat(contents.flatMap(content => [content, u32(crc32(content, CRC_SEED))]))

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { type Justification, unlinkEventFile } from '../../event-file-guard.js'
+import { type DeletionEvidence, unlinkEventFile } from '../../event-file-guard.js'
 import { parseSegmentFileName, TEMPORARY_FILES } from '../segment.js'
 import type { SegmentDirectory } from '../types.js'
 
@@ -9,7 +9,7 @@ import type { SegmentDirectory } from '../types.js'
  */
 export async function removeSegments(
   { fs, directory, suffix }: SegmentDirectory,
-  evidence: Justification
+  evidence: DeletionEvidence
 ): Promise<void> {
   const names = await fs.list(directory)
   const ours = names.filter(

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { Mutex } from '../../../kernel/index.js'
-import { type Justification, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
+import { type DeletionEvidence, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
 import { StorageFullError } from '../../storage-errors.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from '../format/record-header.js'
 import { shrinkToStub, writeFileAndSync, writeStub } from '../format/segment-stub.js'
@@ -115,7 +115,7 @@ export class SegmentRetention {
    * Replaces the file with a stub. The segment must be covered by a checkpoint. Returns false, and keeps the file, if a `hold` is active or
    * `isStillSafe` returns false just before the replacement.
    */
-  offload(summary: SegmentSummary, evidence: Justification, isStillSafe: () => boolean): Promise<boolean> {
+  offload(summary: SegmentSummary, evidence: DeletionEvidence, isStillSafe: () => boolean): Promise<boolean> {
     return this.runExclusive(async replacement => {
       const { fs, cache } = this.options
       let isFull = false

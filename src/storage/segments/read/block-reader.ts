@@ -3,7 +3,7 @@ import { Semaphore } from '../../../kernel/index.js'
 import type { BlockIndex } from '../format/block-index.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'
-import { corruptSegmentError, isMediumError } from '../segment-errors.js'
+import { corruptSegmentError, isMediaError } from '../segment-errors.js'
 import { summarizeSegment } from '../segment-summary.js'
 import type { OffloadedReader } from '../types.js'
 import { cacheKey, type ReadCache } from './read-cache.js'
@@ -78,7 +78,7 @@ export class BlockReader {
     try {
       count = this.cache.files.readNow(segment, target, position)
     } catch (error) {
-      if (!isMediumError(error)) throw error
+      if (!isMediaError(error)) throw error
     }
     if (count === undefined) return false
     if (count < target.length) throw truncatedError(segment, position + count)
@@ -117,7 +117,7 @@ export class BlockReader {
       return await this.cache.files.read(segment, target, position)
     } catch (error) {
       if (segment.isOffloaded) return this.#readRemote(segment, target, position)
-      if (isMediumError(error)) throw corruptSegmentError(path, position, 'the disk cannot read it', error)
+      if (isMediaError(error)) throw corruptSegmentError(path, position, 'the disk cannot read it', error)
       if (segment.closed || (await segment.fs.exists(segment.path))) throw error
       throw corruptSegmentError(segment.path, 0, 'the file is missing', error)
     }

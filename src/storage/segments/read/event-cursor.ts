@@ -6,7 +6,7 @@ import type { SegmentList } from '../segment-list.js'
 import type { Corruption, EventOverlay, EventRun } from '../types.js'
 import type { EventTail, TailPosition } from '../write/event-tail.js'
 import type { BlockReader } from './block-reader.js'
-import { takeWithinBytes } from './point-reader.js'
+import { truncateToBytes } from './point-reader.js'
 import type { SegmentBlock } from './segment-block.js'
 import { ShiftReader } from './shift-reader.js'
 
@@ -89,7 +89,7 @@ export class EventCursor {
       if (this.#closed) return { firstToken, events: [] }
       // Retry if a segment was replaced in the meantime, because the corrections for its old version may have been discarded.
       if (replacements !== this.source.segments.replacements) continue
-      const events = takeWithinBytes(corrected, Math.max(bytesMax, corrected[0]!.length))
+      const events = truncateToBytes(corrected, Math.max(bytesMax, corrected[0]!.length))
       positions?.push(...found.slice(0, events.length))
       this.#moveTo(firstToken + events.length)
       return { firstToken, events }

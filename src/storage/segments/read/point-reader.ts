@@ -44,8 +44,8 @@ export class PointReader {
   ): Buffer[] | Promise<Buffer[]> {
     const found = this.#find(segment, positions, bytesMax, wereJustRead)
     return found instanceof Promise
-      ? found.then(events => takeWithinBytes(events, bytesMax))
-      : takeWithinBytes(found, bytesMax)
+      ? found.then(events => truncateToBytes(events, bytesMax))
+      : truncateToBytes(found, bytesMax)
   }
 
   /** The result is sparse where events were skipped because of `bytesMax`. */
@@ -178,7 +178,7 @@ function firstSpans(spans: Span[], bytesMax: number): Span[] {
 }
 
 /** Returns the leading events that fit in `bytesMax`, stopping at the first missing element. */
-export function takeWithinBytes(events: Buffer[], bytesMax: number): Buffer[] {
+export function truncateToBytes(events: Buffer[], bytesMax: number): Buffer[] {
   let bytes = 0
   for (let i = 0; i < events.length; i++) {
     bytes += events[i]?.length ?? Number.POSITIVE_INFINITY

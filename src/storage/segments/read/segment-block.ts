@@ -2,9 +2,9 @@ import { RunningChecksum } from '../format/checksums.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
 import {
   decodeRecordHeader,
+  findUnsupportedFormat,
   RECORD_HEADER_BYTES,
-  type RecordHeader,
-  unsupportedFormat
+  type RecordHeader
 } from '../format/record-header.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import type { CorruptRegion, EventRun } from '../types.js'
@@ -166,7 +166,7 @@ export function requireRecordHeader(
   const enough = offset + RECORD_HEADER_BYTES <= bytes.length
   const header = enough ? decodeRecordHeader(bytes, offset) : undefined
   if (header !== undefined) return header
-  const format = enough ? unsupportedFormat(bytes, offset) : undefined
+  const format = enough ? findUnsupportedFormat(bytes, offset) : undefined
   throw corruptSegmentError(
     location.path,
     location.position + offset,

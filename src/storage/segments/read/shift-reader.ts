@@ -2,10 +2,10 @@ import {
   decodeShifts,
   findShift,
   type PositionKind,
+  rangeOfShiftDirectory,
+  rangeOfShiftPage,
   type SectionRange,
   SHIFT_COUNT_RANGE,
-  shiftDirectoryRange,
-  shiftPageRange,
   translatePosition,
   verifySection
 } from '../format/shift-table.js'
@@ -27,13 +27,13 @@ export class ShiftReader {
   async translate(positions: readonly number[], from: PositionKind): Promise<readonly number[]> {
     if (this.segment.version === 0) return positions
     const shifts = (await this.#read(CacheItem.count, SHIFT_COUNT_RANGE)).readUInt32BE()
-    const directory = await this.#read(CacheItem.directory, shiftDirectoryRange(shifts))
+    const directory = await this.#read(CacheItem.directory, rangeOfShiftDirectory(shifts))
     const translated: number[] = []
     let last: { page: number; shifts: Buffer } | undefined
     for (const position of positions) {
       const page = findShift(directory, position, from)
       if (last?.page !== page)
-        last = { page, shifts: await this.#read(CacheItem.firstPage + page, shiftPageRange(shifts, page)) }
+        last = { page, shifts: await this.#read(CacheItem.firstPage + page, rangeOfShiftPage(shifts, page)) }
       translated.push(translatePosition(last.shifts, position, from))
     }
     return translated

@@ -16,7 +16,7 @@ import type { ReadCache } from '../read/read-cache.js'
 import { scanRecords } from '../read/record-scan.js'
 import { FOREIGN_FILE_REASON, readUnverified, wholeFileCorruption } from '../repair/corruption-scan.js'
 import { parseSegmentFileName, Segment, segmentPath, TEMPORARY_FILES } from '../segment.js'
-import { corruptSegmentError, isMediumError, UnreadableSegmentError } from '../segment-errors.js'
+import { corruptSegmentError, isMediaError, UnreadableSegmentError } from '../segment-errors.js'
 import { decodeTrailerSummary } from '../segment-summary.js'
 import type {
   ManifestEntry,
@@ -231,7 +231,7 @@ export class SegmentRecovery {
     const { length } = this.#checkpoint
     const read = async (target: Buffer, position: number) => {
       const count = await file.read(target, position).catch((error: unknown) => {
-        throw isMediumError(error)
+        throw isMediaError(error)
           ? corruptSegmentError(segment.path, position, 'the disk cannot read it', error)
           : error
       })

@@ -2,8 +2,8 @@ import { type FileSystem, type OpenFile, openIfExists } from '../../file-system.
 import { RunningChecksum } from '../format/checksums.js'
 import { RECORD_CHECKSUMS_OFFSET } from '../format/record-header.js'
 import { TRAILER_BYTES } from '../format/segment-footer.js'
-import { isMediumError } from '../segment-errors.js'
-import { decodeTrailerSummary, isFooterOf, isSameSegment } from '../segment-summary.js'
+import { isMediaError } from '../segment-errors.js'
+import { decodeTrailerSummary, isIntactFooter, isSameSegment } from '../segment-summary.js'
 import type { Corruption, CorruptRegion, SegmentSummary } from '../types.js'
 import { isIntactRecord, mergeFrames, ReadAheadBuffer, type ReadBytes, walkRecords } from './record-walk.js'
 
@@ -57,7 +57,7 @@ export async function readUnverified(file: OpenFile, position: number, length: n
   try {
     return bytes.subarray(0, await file.read(bytes, position))
   } catch (error) {
-    if (!isMediumError(error)) throw error
+    if (!isMediaError(error)) throw error
     return bytes.fill(0)
   }
 }
@@ -76,7 +76,7 @@ async function inspect(read: ReadBytes, size: number, expected: SegmentSummary) 
     return wholeFileCorruption(expected, 'foreign', FOREIGN_FILE_REASON)
   const hasFooter =
     !isSealed ||
-    (size === fileLength && isFooterOf(await read(dataLength, fileLength - dataLength), expected))
+    (size === fileLength && isIntactFooter(await read(dataLength, fileLength - dataLength), expected))
   const reason = size < fileLength ? `the file has only ${size} of ${fileLength} bytes` : undefined
   if (!hasFooter) {
     const identity = inTrailer !== undefined || recordsCrc !== undefined ? 'proven' : 'unproven'

@@ -52,7 +52,7 @@ export function decodeFileOffset(location: number): number {
 }
 
 /** Returns an upper bound on the event's size, in bytes. */
-export function decodeSizeBound(location: number): number {
+export function decodeSizeUpperBound(location: number): number {
   return 2 ** (location % SIZE_CLASSES)
 }
 

@@ -23,7 +23,7 @@ const KEY_CHARACTERS_MAX = 2048
  * Holds one timer per context, message name, caller and handler. Every new client process has a new client id, so the table is bounded:
  * when it is full, the oldest timer is evicted.
  */
-export class TimerTable {
+export class MessageTimers {
   readonly #timers = new Map<string, MessageTimer>()
   #evicted = 0
 

@@ -10,7 +10,7 @@ const EMPTY = Buffer.alloc(0)
 const RESPONSES_FACTOR = 1.5
 
 /** Writes records to a link, and tracks its unsent bytes. */
-export class RecordOutput extends BoundedOutput<Pick<OutboundStream, 'write'>> {
+export class LinkRecordWriter extends BoundedOutput<Pick<OutboundStream, 'write'>> {
   /** Whether the link is too congested to accept query responses. Subscription query messages have a lower limit; see `isFull`. */
   get isFullOfResponses(): boolean {
     return this.exceeds(RESPONSES_FACTOR)

@@ -10,7 +10,7 @@ import { findPlaceholderTokens } from './placeholders.js'
 import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from './repairable-files.js'
 
 /** The event files of a running replica. */
-export class OpenReplicaFiles implements RepairableFiles {
+export class OnlineReplicaFiles implements RepairableFiles {
   readonly isClosed = false
 
   constructor(

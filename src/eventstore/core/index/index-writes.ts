@@ -10,7 +10,7 @@ import {
 import { type ExtentIndex, encodeRun, encodeTimeIndex } from './extent-index.js'
 
 /** Yields the writes that persist a completed extent's index. The marker comes last, since it shows that the index is complete. */
-export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
+export function* extentIndexWrites(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
   yield* runChanges(keySpace, complete)
   yield markerChange(keySpace, complete)
 }

@@ -1,12 +1,12 @@
 import type { GroupPosition } from '../../../consensus/index.js'
 import { encodeExtent } from '../../../storage/index.js'
 import type { ContextState } from '../context-state.js'
-import { indexChanges } from '../index/index-changes.js'
+import { extentIndexWrites } from '../index/index-writes.js'
 import { KeyKind, tokenKey } from '../state/keys.js'
 import type { CheckpointCut, CheckpointParticipant } from './checkpointer.js'
 
 /** Contributes a context to checkpoints: its changed keys, the indexes of completed extents, and the length of the active segment. */
-export class ContextParticipant implements CheckpointParticipant {
+export class ContextCheckpointer implements CheckpointParticipant {
   #lastIndex: number
   #held = false
 
@@ -60,7 +60,7 @@ export class ContextParticipant implements CheckpointParticipant {
         yield* overlay.frozenChanges()
         if (manifest !== undefined) yield manifest.write
         for (const complete of pending) {
-          yield* indexChanges(keySpace, complete)
+          yield* extentIndexWrites(keySpace, complete)
           const metadata = extents.get(complete.extent)
           if (metadata !== undefined)
             yield batch =>

@@ -29,7 +29,7 @@ export interface NodeServices {
 }
 
 /** What every cluster component is created with: the node's services, the cluster metadata, and a way to call the other nodes. */
-export interface ComponentOptions extends NodeServices {
+export interface ClusterDeps extends NodeServices {
   /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup

@@ -22,7 +22,7 @@ import type { ContextCheckpoint } from '../state-schema.js'
 import { planPlaceholders } from './lost-events.js'
 import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from './repairable-files.js'
 
-export interface ClosedReplicaFilesOptions
+export interface OfflineReplicaFilesOptions
   extends QuarantineOptions,
     Pick<CoreDeps, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
@@ -37,7 +37,7 @@ export interface ClosedReplicaFilesOptions
  * The event files of a replica that failed to open because of a corrupt segment. The files still serve as a repair source. If different
  * events are corrupt in different replicas, the replicas can therefore repair one another without a leader.
  */
-export class ClosedReplicaFiles implements RepairableFiles {
+export class OfflineReplicaFiles implements RepairableFiles {
   readonly isClosed = true
   readonly definition: ContextDefinition
   readonly source: RecordSource
@@ -45,7 +45,7 @@ export class ClosedReplicaFiles implements RepairableFiles {
   #work: Promise<unknown> = Promise.resolve()
 
   private constructor(
-    private readonly options: ClosedReplicaFilesOptions,
+    private readonly options: OfflineReplicaFilesOptions,
     private corruption: Corruption
   ) {
     const { fs, directory, suffix } = options
@@ -59,9 +59,9 @@ export class ClosedReplicaFiles implements RepairableFiles {
   }
 
   /** Scans the expected segment for corruption. Returns undefined if the file is intact, in which case a repair would not help. */
-  static async inspect(options: ClosedReplicaFilesOptions): Promise<ClosedReplicaFiles | undefined> {
+  static async inspect(options: OfflineReplicaFilesOptions): Promise<OfflineReplicaFiles | undefined> {
     const corruption = await findCorruption(options.fs, segmentPath(options), options.expected)
-    return corruption && new ClosedReplicaFiles(options, corruption)
+    return corruption && new OfflineReplicaFiles(options, corruption)
   }
 
   get corrupt(): CorruptSegment[] {
@@ -164,6 +164,6 @@ export class ClosedReplicaFiles implements RepairableFiles {
   }
 }
 
-function segmentPath({ directory, suffix, expected }: ClosedReplicaFilesOptions): string {
+function segmentPath({ directory, suffix, expected }: OfflineReplicaFilesOptions): string {
   return join(directory, segmentFileName(expected.segment, suffix))
 }
