@@ -35,10 +35,7 @@ import { registerTransformations } from './transformations/index.js'
 const PREFIX = 'axoniq.axonserver'
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
 
-/**
- * Provides the gRPC services, health check and metrics of the event store. The `cluster` plugin opens the store, because it knows which
- * contexts exist.
- */
+/** Provides the event store's gRPC services, health check and metrics. The store itself is opened by the `cluster` plugin. */
 export default definePlugin({
   name: 'eventstore',
   version: '1.0.0',

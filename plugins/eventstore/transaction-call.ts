@@ -14,10 +14,7 @@ export interface IncomingTransaction<Result> {
   encodeResponse(result: Result): Buffer
 }
 
-/**
- * Receives a transaction, and commits it when the client half-closes the call. If the call ends in any other way, the transaction is
- * discarded.
- */
+/** Receives a transaction, and commits it when the client half-closes the call. Any other ending discards the transaction. */
 export class TransactionCall<Result> implements StreamListener {
   #heldBytes = 0
 

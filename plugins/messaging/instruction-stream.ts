@@ -76,10 +76,7 @@ export class InstructionStream implements StreamListener {
     this.options.stream.resume()
   }
 
-  /**
-   * Acknowledges an instruction only after processing it, because clients expect to receive messages as soon as a registration is
-   * acknowledged.
-   */
+  /** Acknowledges an instruction only after processing it, because clients expect messages once a registration is acknowledged. */
   #receive(field: number, request: Buffer, instructionId: string): void {
     if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
     if (this.options.process(field, request, this.#retained)) this.#acks.received(instructionId)

@@ -7,7 +7,7 @@ const HELP = {
   active: 'Subscription queries in progress'
 }
 
-/** Returns the subscription query metrics, under the names that Axon Server uses since 2023.2. */
+/** Returns the subscription query metrics, under the names introduced in Axon Server 2023.2. */
 export function* subscriptionMetrics({ subscriptions }: QueryRouter): Iterable<Measurement> {
   const prefix = 'axon.queries.subscriptionquery'
   yield counter(`${prefix}.throughput.total`, HELP.total, subscriptions.total)

@@ -39,10 +39,7 @@ export interface ClusterAdministrationOptions {
 
 /** Implements `Administration` on top of a `Cluster`, for the gRPC, HTTP and dashboard front ends. */
 export class ClusterAdministration implements Administration {
-  /**
-   * Serialises `initialise` and `join`. Otherwise an operator command, `standalone` and `autocluster` could race and bootstrap two
-   * clusters.
-   */
+  /** Serialises `initialise` and `join`. Otherwise an operator, `standalone` and `autocluster` could bootstrap two clusters. */
   readonly #initialisation = new Mutex()
   readonly #health = new HealthEvaluator()
 

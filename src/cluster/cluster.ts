@@ -11,10 +11,7 @@ import { ClusterStartup } from './startup.js'
 
 const POLL_MS = 1000
 
-/**
- * Runs this node's cluster components through startup, metadata changes, removal from the cluster, and shutdown. A standalone node is a
- * cluster of one.
- */
+/** Manages the lifecycle of this node's cluster components, and applies metadata changes. A standalone node is a cluster of one. */
 export class Cluster {
   readonly admin: ClusterComponents['admin']
   readonly changes: ClusterComponents['changes']

@@ -89,9 +89,7 @@ export interface CommittedEntry {
   readonly data: Buffer
 }
 
-/**
- * The replicated state machine of one group. It must be deterministic: the same entries produce the same state and results on every node.
- */
+/** A group's replicated state machine. It must be deterministic: the same entries give the same state and results on every node. */
 export interface StateMachine {
   /** Loads the data that `apply` will read, immediately before the entry is applied. Returns undefined if it is already in memory. */
   prepare(data: Buffer): Promise<void> | undefined

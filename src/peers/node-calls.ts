@@ -11,9 +11,7 @@ export interface PeerAddress {
 export type PeerTarget = string | AddressTarget
 
 interface AddressTarget extends PeerAddress {
-  /**
-   * Omits the cluster ID from the handshake, so that even a node of another cluster responds. The token and certificate are still checked.
-   */
+  /** Omits the cluster ID from the handshake, so that nodes of other clusters respond. The token and certificate are still checked. */
   readonly inAnyCluster?: true
 }
 

@@ -20,10 +20,7 @@ export interface SearchOptions {
   readonly rowBytesMax: number
 }
 
-/**
- * A compiled query that turns events into changes to a result table. Throws AXONIQ-2511 for an invalid query, and AXONIQ-2002 when a limit
- * is exceeded.
- */
+/** A compiled query that turns events into result rows. Throws AXONIQ-2511 for an invalid query, and AXONIQ-2002 at a limit. */
 export class Search {
   readonly columns: readonly string[]
   readonly scope: ScanScope

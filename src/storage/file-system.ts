@@ -40,9 +40,7 @@ export interface FileSystem {
 export interface OpenFile {
   readonly path: string
   size(): Promise<number>
-  /**
-   * Fills `target` with the bytes at `position`, and returns the number of bytes read. A short read happens only at the end of the file.
-   */
+  /** Fills `target` with the bytes at `position`, and returns the number of bytes read. Reads are short only at the end of the file. */
   read(target: Buffer, position: number): Promise<number>
   /** Synchronous version of `read`, for small reads and for data that is known to be in the page cache. */
   readNow(target: Buffer, position: number): number
@@ -50,10 +48,7 @@ export interface OpenFile {
   write(buffers: readonly Buffer[], position: number): Promise<void>
   /** Synchronous version of `write`. For small writes, copying into the page cache is cheaper than a round trip through the thread pool. */
   writeNow(buffers: readonly Buffer[], position: number): void
-  /**
-   * Flushes the file to disk with fdatasync. After any failure, even ENOSPC, the content of the file is unknown, so the caller must stop
-   * using it.
-   */
+  /** Flushes the file with fdatasync. After any failure, even ENOSPC, its content is unknown, so the caller must stop using it. */
   sync(): Promise<void>
   /** Synchronous version of `sync`, which is cheaper on a disk that is known to be fast. */
   syncNow(): void

@@ -39,9 +39,7 @@ export interface KeyValueStore {
   get(key: Buffer): Promise<Buffer | undefined>
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>
   batch(): KeyValueBatch
-  /**
-   * Returns a single-use iterator over a snapshot taken at the time of the call. The iterator is closed when the loop exits, even early.
-   */
+  /** Returns a single-use iterator over a snapshot taken when the call is made. The iterator closes when the loop exits, even early. */
   iterate(range: KeyRange): AsyncIterable<readonly [key: Buffer, value: Buffer]>
   /** Returns the estimated size of the range on disk, in bytes. */
   approximateSize(range: KeyRange): Promise<number>

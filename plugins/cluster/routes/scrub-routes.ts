@@ -47,7 +47,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
       responses: {
         200: {
           description:
-            'The files that are still corrupt. `lost` lists the tokens that were replaced by placeholders. Without `acceptLoss`, `repaired` lists the tokens that were repaired.',
+            'The result of the repair, including any files that are still corrupt. With `acceptLoss`, `lost` lists the tokens that were replaced by placeholders. Without it, `repaired` lists the tokens that were repaired.',
           schema: RepairResult
         }
       },

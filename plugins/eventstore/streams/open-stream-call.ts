@@ -5,10 +5,7 @@ import { decodeMessage, ServerError } from '../../../src/wire/index.js'
 import { EventStreamWriter } from '../event-stream-writer.js'
 import type { ReadLimits } from '../read-limits.js'
 
-/**
- * Serves PersistentStreamService.OpenStream. The first request joins a stream, and later requests refer to the segments leased to the
- * client.
- */
+/** Serves PersistentStreamService.OpenStream. The first request joins a stream, and later requests refer to leased segments. */
 export class OpenStreamCall implements StreamListener {
   readonly #writer: EventStreamWriter
   #joining: Promise<void> | undefined

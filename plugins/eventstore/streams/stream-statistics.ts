@@ -49,10 +49,7 @@ const STREAMS_MAX = 500
 const SEGMENTS_MAX = 2000
 const TEXT_LENGTH_MAX = 300
 
-/**
- * Summarizes the persistent streams of the contexts that this node leads. Lists at most 500 streams, and the details of at most 2,000
- * segments.
- */
+/** Summarizes the persistent streams of the contexts that this node leads. Lists at most 500 streams and 2,000 segments. */
 export function streamStatistics(stores: readonly ContextStore[]): PersistentStreamSummary[] {
   const streams: PersistentStreamSummary[] = []
   let segmentBudget = SEGMENTS_MAX

@@ -9,10 +9,7 @@ export interface WriterOptions {
   readonly onDrain: () => void
 }
 
-/**
- * Sends messages to the client. Messages written in the same tick are batched, because a single write is several times cheaper than one
- * write per message.
- */
+/** Sends messages to the client. Messages written in the same tick are batched, which is several times cheaper. */
 export class MessageWriter {
   #batch: Buffer[] = []
   #batchBytes = 0

@@ -23,9 +23,7 @@ export class HealthEvaluator {
   }
 }
 
-/**
- * Identifies a problem over time. An outage keeps its key even if its cause changes, for example from "no leader" to "nodes unreachable".
- */
+/** Identifies a problem over time. An outage keeps its key even if its cause changes, such as from "no leader" to "unreachable". */
 function keyOf({ kind, severity, context, nodes }: HealthProblem): string {
   return JSON.stringify(severity === 'broken' ? [severity, context] : [kind, context, nodes])
 }

@@ -16,10 +16,7 @@ export interface ReplicationLag {
 
 const SAMPLES_MAX = 256
 
-/**
- * Samples a log's growth, so that a member's match index can be converted into a lag in bytes and time. Older samples are spaced further
- * apart.
- */
+/** Samples a log's growth, to convert a member's match index into a lag in bytes and time. Older samples are further apart. */
 export class LagHistory {
   readonly #samples: LogSizeSample[] = []
 

@@ -8,9 +8,7 @@ import { LagHistory, type LogSizeSample } from './lag-history.js'
 /** The Raft status of a context's replica on this node. */
 export interface ReplicaStatus {
   readonly context: string
-  /**
-   * `leader`, `follower`, `candidate` or `preCandidate`; `fatal` if the group has stopped on this node; `removed` if this node has left it.
-   */
+  /** `leader`, `follower`, `candidate` or `preCandidate`; `fatal` if the group has stopped here; `removed` if this node has left. */
   readonly state: string
   readonly term: number
   /** The indexes of the last committed entry and of the last entry applied on this node. */

@@ -1,7 +1,4 @@
-/**
- * The overall health: `works` if there are no findings, `degraded` if service continues but is at risk, and `broken` if something is
- * failing.
- */
+/** The overall health: `works` if there are no findings, `degraded` if service is at risk, and `broken` if something is failing. */
 export type Severity = 'works' | 'degraded' | 'broken'
 
 /** The kinds of finding. The values are part of the HTTP API. */

@@ -73,9 +73,7 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
   })
 }
 
-/**
- * Repeats `attempt` until this node is in a cluster. Failures are logged at `firstLevel` for the first minute, and as warnings after that.
- */
+/** Repeats `attempt` until this node is in a cluster. Failures are logged at `firstLevel` for one minute, and then as warnings. */
 async function retryUntilJoined(
   { first, administration, clock, log, onWaiting }: AutoclusterOptions,
   firstLevel: 'info' | 'warn',

@@ -82,8 +82,8 @@ export class BootstrapGuard {
   }
 
   /**
-   * Runs `bootstrap`, and then writes marker files to record that the cluster was bootstrapped automatically. If the node crashes between
-   * the two steps, `open` writes the markers.
+   * Runs `bootstrap`, and records that the cluster was bootstrapped automatically and may yet turn out to be a duplicate. The `founding`
+   * marker is written first, so that `open` can complete the record after a crash.
    */
   async bootstrapProvisionally(bootstrap: () => Promise<void>): Promise<void> {
     await this.options.markers.set('founding', '')

@@ -5,9 +5,7 @@ import { ADMIN_CONTEXT } from './names.js'
 import { initialiseMetadata } from './node-changes.js'
 import type { MetadataState, PlannedRole } from './records.js'
 
-/**
- * Bootstraps a cluster from a template in a single entry. The bootstrap node is the PRIMARY of every group until the planned nodes join.
- */
+/** Bootstraps a cluster from a template in one entry. The bootstrap node is every group's PRIMARY until the planned nodes join. */
 export function applyTemplate(
   empty: MetadataState,
   { cluster, node, template }: MetadataChangeOf<'applyTemplate'>

@@ -40,9 +40,7 @@ interface Failure extends ContextFailure {
 
 /** How many contexts are reconciled at once. Opening contexts concurrently lets them share fsyncs of the journal and the state store. */
 const CONCURRENCY = 32
-/**
- * Guards against an endless loop. Even replacing a replica takes only a few steps, so hitting this limit means that a step had no effect.
- */
+/** Guards against an endless loop. Even replacing a replica takes only a few steps, so at this limit a step has had no effect. */
 const STEPS_MAX = 8
 /** The prefix of a placeholder name. It is used when neither the metadata nor a directory label has the context's name. */
 const UNNAMED = 'with id '

@@ -32,9 +32,7 @@ export interface LocalReplicaState {
   readonly member: number | undefined
   /** Whether the metadata has assigned `member`. If not, the id comes from a change that this node has not applied yet. */
   readonly isMemberKnown: boolean
-  /**
-   * Whether the replica's directory is known. False if only a checkpoint or log was found, such as when the event volume is not mounted.
-   */
+  /** Whether the replica's directory is known. False if only a checkpoint or log was found, as when the event volume is missing. */
   readonly hasDirectory: boolean
   /**
    * Set if quorum-loss recovery has fenced the replica.

@@ -9,9 +9,7 @@ import type { ReplicaView } from './replica-view.js'
 /** Limits the segments offloaded or fetched per round, so that one context cannot starve the others. */
 const SEGMENTS_MAX = 64
 
-/**
- * One round of reconciling a context's segment files with its retention policy and roles. It persists no tasks and can stop at any point.
- */
+/** One round of reconciling a context's segment files with its retention policy and roles. It can safely stop at any point. */
 export class RetentionRound {
   constructor(
     private readonly options: ClusterDeps,

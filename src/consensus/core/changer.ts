@@ -136,9 +136,7 @@ function countChangedMembers(before: ReadonlySet<MemberId>, after: ReadonlySet<M
   return count
 }
 
-/**
- * Asserts that every member has a `Progress` and exactly one role. `learnersNext` and `autoLeave` may be set only in a joint configuration.
- */
+/** Asserts that every member has a `Progress` and one role, and that only a joint configuration has `learnersNext` or `autoLeave`. */
 function checkConfig(config: GroupConfig, progress: ReadonlyMap<MemberId, Progress>): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = config
   for (const id of [...voters, ...outgoing, ...learners, ...learnersNext]) {

@@ -51,9 +51,7 @@ export class ContextStore implements ApiServices {
     }
   }
 
-  /**
-   * Returns the public API of a feature, as in `store.feature(snapshotFeature).append(snapshot)`. It stays valid across state transfers.
-   */
+  /** Returns a feature's public API, as in `store.feature(snapshotFeature).append(snapshot)`. It survives state transfers. */
   feature<Api>(feature: { readonly name: string; serve(...args: never[]): Api }): Api {
     return this.#apis.get(feature) as Api
   }

@@ -81,9 +81,7 @@ export function defineFeature<State extends FeatureState<Saved>, Api, Saved, Sta
 export interface FeatureState<Saved = undefined> {
   /** Loads the data that `apply` will read. Returns undefined if it is all in memory already. */
   prepare(header: EntryHeader, data: Buffer): Promise<void> | undefined
-  /**
-   * Applies an entry deterministically, and returns the result for the proposer. Errors must be returned, because a throw stops the group.
-   */
+  /** Applies an entry deterministically, and returns the proposer's result. Return errors, because throwing stops the group. */
   apply(header: EntryHeader, entry: CommittedEntry): unknown
   /** Returns the value to save in a checkpoint. Called between two entries. */
   save?(): Saved

@@ -4,10 +4,7 @@ import type { ContextRef } from './event-store-options.js'
 
 interface Outage {
   readonly group: number
-  /**
-   * `corrupt` means that the data is corrupt and is left untouched. `failed` means that an I/O error stopped the context, which may be
-   * reopened.
-   */
+  /** `corrupt`: the data is corrupt and is left untouched. `failed`: an I/O error stopped the context, which may be reopened. */
   readonly kind: 'corrupt' | 'failed'
   readonly reason: string
 }

@@ -40,10 +40,7 @@ interface PendingInstruction {
   failure: ServerError | undefined
 }
 
-/**
- * Sends instructions to clients and tracks their responses. An instruction for several clients has one id, and completes when all of them
- * have responded.
- */
+/** Sends instructions to clients and tracks their responses. An instruction for several clients completes when all have responded. */
 export class InstructionTracker {
   readonly #pending = new Map<string, PendingInstruction>()
   readonly #scan: Timer

@@ -32,9 +32,7 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     this.schedule()
   }
 
-  /**
-   * Encodes the goodbye frame that a node sends at shutdown. It holds the ID of the last call received. Do not call `onFrame` afterwards.
-   */
+  /** Encodes the goodbye frame that a node sends at shutdown, with the ID of the last call received. Do not call `onFrame` after it. */
   goodbye(): Buffer {
     const writer = beginFrame(FrameKind.goodbye, ID_BYTES_MAX)
     writer.varint(this.#lastId)

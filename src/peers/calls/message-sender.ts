@@ -99,9 +99,7 @@ export class MessageSender {
     return false
   }
 
-  /**
-   * Sends queued fragments while any credit remains. The last fragment may overdraw the credit. A message may be larger than the window.
-   */
+  /** Sends queued fragments while any credit remains. The last fragment may overdraw the credit. A message may exceed the window. */
   #sendWaiting(): void {
     const waiting = this.#waiting
     if (waiting === undefined) return

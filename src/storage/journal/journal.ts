@@ -26,9 +26,7 @@ export type { JournalOptions }
 
 const TAIL_BYTES_MAX = 16 * 1024 * 1024
 
-/**
- * The on-disk write-ahead log shared by all groups of a node. For the format, see `block-format.ts`, `record-format.ts` and `manifest.ts`.
- */
+/** The write-ahead log shared by all groups of a node. For the format, see `block-format.ts`, `record-format.ts` and `manifest.ts`. */
 export class Journal implements LogStorage {
   isNew = false
   readonly #groups = new Map<number, GroupIndex>()

@@ -32,9 +32,7 @@ export interface OfflineSegment extends SegmentSummary {
   readonly isDropped?: true
 }
 
-/**
- * Inspects, verifies and repairs the event files in a directory. Unlike `EventSegments.open`, it does not truncate them to a checkpoint.
- */
+/** Inspects, verifies and repairs the event files in a directory. Unlike `EventSegments.open`, it never truncates to a checkpoint. */
 export class OfflineSegments {
   constructor(private readonly location: SegmentDirectory) {}
 
@@ -93,9 +91,7 @@ export class OfflineSegments {
       throw this.#corruptionError(last.segment, 'the files contain more events than expected')
   }
 
-  /**
-   * Rebuilds corrupt or missing files. Throws StorageCorruptionError if neither the files nor `sources` have an intact copy of an event.
-   */
+  /** Rebuilds corrupt or missing files. Throws StorageCorruptionError if an event has no intact copy in the files or in `sources`. */
   async repair(
     summaries: readonly OfflineSegment[],
     {

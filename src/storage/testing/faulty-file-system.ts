@@ -111,9 +111,7 @@ export class FaultyFileSystem implements FileSystem {
     }
   }
 
-  /**
-   * Simulates a process exit without a reboot. Changes that were not fsynced stay visible, but a later power failure can still lose them.
-   */
+  /** Simulates a process exit without a reboot. Changes that were not fsynced stay visible, but a power failure can still lose them. */
   endProcess(): void {
     this.#generation++
     this.#dead = false

@@ -25,9 +25,7 @@ export interface StreamManagerOptions {
 
 /** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
 const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
-/**
- * How many streams are remembered after the client closes them. A frame on one of these is an error; on other closed streams it is ignored.
- */
+/** Number of streams remembered after the client closes them. A frame on one is an error; on other closed streams it is ignored. */
 const ENDED_MAX = 32
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */

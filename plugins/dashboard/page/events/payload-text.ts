@@ -17,10 +17,7 @@ export function guessFormat(payload: Uint8Array): Format {
   return /^\s*</.test(text) ? 'XML' : 'Text'
 }
 
-/**
- * Formats a payload for display. It changes only whitespace and parses no values, so 64-bit numbers stay exact and malformed documents
- * remain readable.
- */
+/** Formats a payload for display. Only whitespace changes, so 64-bit numbers stay exact and malformed documents stay readable. */
 export function formatPayload(payload: Uint8Array, format: Format): string {
   if (format === 'Hex') return hexDump(payload)
   const text = new TextDecoder().decode(payload)

@@ -18,10 +18,7 @@ const ATTESTATIONS_MAX = 2
 
 class PlaceholderError extends Error {}
 
-/**
- * Returns the members that must retain all events of a context. If there is a SECONDARY, primaries are excluded, because they offload their
- * old events.
- */
+/** Returns the members that must retain all events of a context. Primaries are excluded if they offload events to a SECONDARY. */
 export function fullHistoryMembers(members: readonly Member[]): Member[] {
   const hasSecondary = members.some(({ role }) => role === 'SECONDARY')
   return members.filter(({ role }) => storesEvents(role) && !(hasSecondary && role === 'PRIMARY'))

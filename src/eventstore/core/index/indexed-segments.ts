@@ -175,9 +175,7 @@ async function readMarkers(store: KeyValueStore, keySpace: number): Promise<Exte
   return markers
 }
 
-/**
- * Reads the stored extents of the active segment, stopping at the first invalid one. The rest of the segment is rescanned from its file.
- */
+/** Reads the stored extents of the active segment, up to the first invalid one. The rest is rescanned from the segment file. */
 async function readExtents(
   store: KeyValueStore,
   keySpace: number,

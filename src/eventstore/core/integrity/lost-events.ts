@@ -123,9 +123,7 @@ async function identifyByIndex(
   }
 }
 
-/**
- * Finds lost events from gaps in sequence numbers. This is needed for the active segment, whose newest events are not in the stored index.
- */
+/** Finds lost events from gaps in sequence numbers. This is needed for the active segment, whose stored index is incomplete. */
 async function findGaps(
   fs: FileSystem,
   path: string,

@@ -12,10 +12,7 @@ export interface RepairableFiles {
   readonly firstToken: number
   /** The replica's records, as a source for repairing other replicas. */
   readonly source: RecordSource
-  /**
-   * Repairs a corrupt file. If an event has no intact copy, restores the records that can be verified, and then throws a
-   * StorageCorruptionError.
-   */
+  /** Repairs a corrupt file. If an event has no intact copy, restores the verifiable records and throws a StorageCorruptionError. */
   repair(segment: number, sources: RepairSources): Promise<void>
   /** Returns the expected summary of a segment's file, or undefined if it is unknown. */
   expected(segment: number): SegmentSummary | undefined

@@ -2,10 +2,7 @@ import type { TokenRange } from '../../../storage/index.js'
 
 const LISTED_RANGES_MAX = 5
 
-/**
- * Sorts ranges, and merges those that overlap or touch. Returns at most `countMax` ranges, by extending the last range to cover all later
- * ones.
- */
+/** Sorts ranges, and merges those that overlap or touch. Beyond `countMax` ranges, the last one is extended to cover the rest. */
 export function mergeRanges(
   ranges: readonly TokenRange[],
   countMax = Number.POSITIVE_INFINITY

@@ -96,9 +96,7 @@ export class PreservedStores {
     await new ReusableSegments(location).begin()
   }
 
-  /**
-   * Completes `adopt` by appending the preserved log to the group's log. Safe to retry after a crash. Must run before the context opens.
-   */
+  /** Completes `adopt` by appending the preserved log to the group's log. Idempotent. Must run before the context opens. */
   async restoreLog(directory: string, { group, contextId }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const state = this.#state(directory)

@@ -2,9 +2,7 @@ import { type Clock, Semaphore, type Throttle, yieldToEventLoop } from '../../..
 import { ServerError } from '../../../wire/index.js'
 import { appendAwareThrottle, type ThrottledContext } from '../append/append-aware-throttle.js'
 
-/**
- * The cost of each kind of search step, in units of about 50 ns. Work is counted rather than timed, so that simulations are deterministic.
- */
+/** The cost of each kind of search step, in units of about 50 ns. Counting work instead of timing it keeps simulations deterministic. */
 export const WorkCost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
 
 const SLICE_COST = 10_000

@@ -81,10 +81,7 @@ export class ReplicaEraser {
       this.#schedule(Math.max(0, this.#nextPassAtMs - this.options.clock.monotonicMs()))
   }
 
-  /**
-   * Records a pending erasure, and runs `remove`, which must delete the context's keys and log. Their residue is then erased in the
-   * background.
-   */
+  /** Records a pending erasure, and runs `remove`, which must delete the context's keys and log. Erasure follows in the background. */
   async eraseAfter(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)

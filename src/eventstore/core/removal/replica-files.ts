@@ -29,10 +29,7 @@ export interface ReplicaFilesOptions extends PreservedStoresOptions {
   readonly quarantine: Quarantine
 }
 
-/**
- * Labels and inspects replica directories, and disposes of their files when a replica is removed. Every step is safe to retry after a
- * crash.
- */
+/** Labels and inspects replica directories, and disposes of their files when a replica is removed. Every step is idempotent. */
 export class ReplicaFiles {
   readonly labelQueue = new LabelCheckQueue()
 

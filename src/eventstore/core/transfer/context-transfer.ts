@@ -93,10 +93,7 @@ export class ContextTransfer implements StateTransfer {
     }
   }
 
-  /**
-   * Describes the latest checkpoint. Throws AXONIQ-7000 unless it includes log index `atLeast`. Must run inside
-   * `Checkpointer.runExclusive`.
-   */
+  /** Describes the latest checkpoint. Throws AXONIQ-7000 unless it includes log index `atLeast`. Call inside `runExclusive`. */
   pin(atLeast = 1): PinnedContext {
     this.#assertReady()
     const { state, group } = this.context

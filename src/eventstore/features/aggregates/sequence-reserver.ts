@@ -25,9 +25,7 @@ export class SequenceReserver {
     private readonly index: () => AggregateIndex
   ) {}
 
-  /**
-   * Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 if they do not directly follow those already stored or reserved.
-   */
+  /** Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 unless they directly follow the stored or reserved ones. */
   reserve(scan: TransactionScan): TransactionReservations | Promise<TransactionReservations> {
     const isKnown = !this.#isCold(scan)
     if (isKnown && this.#conflict(scan) === undefined) return this.#reserveAll(scan)
@@ -113,10 +111,7 @@ export function checkSequences(scan: TransactionScan, index: AggregateIndex): Se
   return undefined
 }
 
-/**
- * Creates the error for a sequence number conflict. Do not change its text: clients match it, and failed schedules store it in replicated
- * state.
- */
+/** Creates the error for a sequence number conflict. Do not change its text: clients match it, and failed schedules store it. */
 export function invalidSequenceError(conflict: SequenceConflict): ServerError {
   return new ServerError(
     'AXONIQ-2000',

@@ -117,9 +117,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return { head: this.segments.nextToken, tagChanges: this.changes.count }
   }
 
-  /**
-   * Fast path: returns true if in-memory state proves that nothing after `checked` violates the condition. Otherwise, use `findConflict`.
-   */
+  /** Fast path: returns true if memory alone proves that nothing after `checked` violates the condition. If not, use `findConflict`. */
   isDefinitelyMet(condition: EventQuery, checked: ConditionCheckProgress): boolean {
     const { count, unchangedFrom } = this.changes
     if (checked.tagChanges < count && condition.from < unchangedFrom) return false

@@ -28,10 +28,7 @@ const POLICIES = new Map<string, (parameters: readonly string[]) => HashFunction
   ['FullConcurrencyPolicy', () => byEvent]
 ])
 
-/**
- * Creates the named policy; an empty name selects SequentialPerAggregatePolicy. Throws AXONIQ-2311 for an unknown name or invalid
- * parameters.
- */
+/** Creates the named policy, by default SequentialPerAggregatePolicy. Throws AXONIQ-2311 for an unknown name or invalid parameters. */
 export function createSequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
   if (name === BY_PROPERTY) return byProperty(parameters)
   return { paths: [], hashOf: policyNamed(name)(parameters) }

@@ -27,9 +27,7 @@ const HEAD = -99
 const NAME_LENGTH_MAX = 500
 const DEFINITION_LENGTH_MAX = 32_768
 
-/**
- * Implements the RPCs of PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511.
- */
+/** Implements PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511. */
 export class StreamApi {
   /** Delivers the streams to their clients while this node is the leader. */
   readonly deliveries: DeliveryManager

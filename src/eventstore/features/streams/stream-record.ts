@@ -62,9 +62,7 @@ export function resetStream(
   return { ...record, generation, positions: record.positions.map(() => position), errors: {}, earlier }
 }
 
-/**
- * Returns the record with the progress applied. Positions never decrease. If `earlier` or `errors` is unchanged, the same object is reused.
- */
+/** Returns the record with the progress applied. Positions never decrease. Reuses `earlier` and `errors` if they are unchanged. */
 export function withProgress(record: StreamRecord, progress: readonly SegmentProgress[]): StreamRecord {
   const current = progress.filter(({ generation }) => generation === record.generation)
   const positions = advancePositions(record, current)

@@ -6,10 +6,7 @@ const POLL_INTERVAL_MS = 500
 const REPORT_AFTER_MS = 5000
 const OVERDUE_MS = 60_000
 
-/**
- * Polls and throttles on behalf of the transformation worker. The work must complete eventually, so a long wait is reported instead of
- * timing out.
- */
+/** Polls and throttles for the transformation worker. The work must complete, so a long wait is reported and never times out. */
 export class TransformationPoller {
   /** Why the worker is blocked, as a message for operators. */
   blockedReason: string | undefined

@@ -18,10 +18,7 @@ interface WorkerState extends Pick<TransformationWorkerDeps, 'context' | 'stored
 
 const FAILURES_TO_REPORT = 2
 
-/**
- * Applies transformations to one replica's files in the background. Every step is idempotent, so the worker simply repeats a step after a
- * crash or failure.
- */
+/** Applies transformations to one replica's files in the background. Every step is idempotent, so it is safe to retry. */
 export class TransformationWorker {
   readonly #environment: TransformationWorkerDeps & { readonly state: WorkerState }
   readonly #task: BackgroundTask

@@ -7,10 +7,7 @@ import type { BlockReader } from './block-reader.js'
 import { scanRecords } from './record-scan.js'
 import { ShiftReader } from './shift-reader.js'
 
-/**
- * Visits each record of a sealed segment, bypassing the cache. Throws StorageCorruptionError if a record is invalid or the footer does not
- * match.
- */
+/** Visits each record of a sealed segment, bypassing the cache. Throws StorageCorruptionError for an invalid record or footer. */
 export async function scanSealedSegment(
   segment: Segment,
   blocks: BlockReader,

@@ -188,9 +188,7 @@ export class SegmentAssembler {
     return corrupt.length === 0 ? record : encodeRecord(header, record.subarray(RECORD_HEADER_BYTES))
   }
 
-  /**
-   * Used when no source has the next record header. Replaces the bytes up to the next valid header with the fewest possible placeholders.
-   */
+  /** Replaces the bytes up to the next valid header with the fewest possible placeholders, when no source has a record's header. */
   async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
     const { expected, fill, deletedBefore = 0 } = this.options

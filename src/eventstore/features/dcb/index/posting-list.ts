@@ -29,9 +29,7 @@ export interface PostingSource {
   readonly cost: number
   /** Returns false if no event has the term. False positives are possible. Never reads from disk. */
   mayContain(term: Term): boolean
-  /**
-   * Returns a section of the term's posting list that includes its first event at or after `from`, or undefined if there is no such event.
-   */
+  /** Returns the section of the term's posting list that holds its first event at or after `from`, or undefined if there is none. */
   postings(term: Term, from: number): PostingList | undefined | Promise<PostingList | undefined>
   /** Returns the indexed tags that have this value, under any key. */
   tagsWithValue(value: Term): Iterable<Term> | AsyncIterable<Term>

@@ -93,9 +93,7 @@ export class StreamDelivery {
     if (this.clients === 0) this.reconcile()
   }
 
-  /**
-   * Reconciles the leases with the current clients and the stream record. Runs in a microtask, after the caller has finished its changes.
-   */
+  /** Reconciles the leases with the current clients and the stream record. Runs in a microtask, once the caller has finished. */
   reconcile(): void {
     if (this.#isReconcilePending) return
     this.#isReconcilePending = true
@@ -172,10 +170,7 @@ export class StreamDelivery {
   }
 }
 
-/**
- * Returns the new owner of each segment. The segment counts of any two clients differ by at most one, and as few segments as possible
- * change owner.
- */
+/** Returns the new owner of each segment. Clients' segment counts differ by at most one, and as few segments as possible move. */
 export function assignSegments<Client>(
   owners: readonly (Client | undefined)[],
   clients: readonly Client[]
