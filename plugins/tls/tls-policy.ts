@@ -69,10 +69,7 @@ function suitesOf(list: readonly string[], property: string, warnings: string[])
     })
 }
 
-/**
- * Converts an IANA name such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` to OpenSSL's `ECDHE-RSA-AES128-GCM-SHA256`. TLS 1.3 names are the
- * same in both.
- */
+/** Converts a cipher suite's IANA name to its OpenSSL name, such as `ECDHE-RSA-AES128-GCM-SHA256`. TLS 1.3 names are unchanged. */
 function openSslName(name: string): string {
   if (!name.includes('_WITH_')) return name
   return name

@@ -1,10 +1,7 @@
 import type { AdminClient } from './commands/admin/admin-client.js'
 import type { OptionDefinition, ParsedArguments } from './options.js'
 
-/**
- * A `myelin` subcommand. To add one, a plugin lists a file under `myelin.commands` in its `package.json`, and default-exports the command
- * from that file.
- */
+/** A `myelin` subcommand. A plugin adds one as the default export of a file listed under `myelin.commands` in `package.json`. */
 export interface CliCommand {
   /** A one-line summary for the list of commands. */
   readonly summary: string

@@ -4,9 +4,7 @@ import type { RateMeter } from './rate-meter.js'
 
 export type Tags = Readonly<Record<string, string>>
 
-/** Creates a counter measurement. */
 export const counter = measurementFactory('counter')
-/** Creates a gauge measurement. */
 export const gauge = measurementFactory('gauge')
 
 function measurementFactory(kind: 'counter' | 'gauge') {

@@ -29,10 +29,7 @@ export interface FileSystem {
   freeBytes(path: string): Promise<number>
   /** Creates a hard link at the path `to`, which must not exist. A file system without hard links rejects the call or omits this method. */
   link?(from: string, to: string): Promise<void>
-  /**
-   * Resolves all symbolic links in a path. Returns undefined if the target does not exist. A file system without symbolic links omits this
-   * method.
-   */
+  /** Resolves all symbolic links in a path, or returns undefined if the target is missing. Optional if there are no links. */
   realPath?(path: string): Promise<string | undefined>
 }
 

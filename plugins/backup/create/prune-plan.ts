@@ -10,7 +10,6 @@ import { readBackupGaps } from '../gaps.js'
 import type { ContextManifest } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
 
-/** A context in a backup. */
 export interface ContextInBackup {
   readonly directory: string
   readonly context: ContextManifest

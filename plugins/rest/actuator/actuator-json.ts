@@ -5,7 +5,6 @@ const ACTUATOR_JSON = 'application/vnd.spring-boot.actuator.v3+json'
 /** The fields shared by the read-only actuator routes. */
 export const ACTUATOR_ROUTE_BASE = { method: 'GET', operation: 'OPEN', group: 'Health and metrics' } as const
 
-/** Describes a JSON response of the actuator. */
 export function describeActuatorResponse<Schema extends JsonSchema>(description: string, schema: Schema) {
   return { description, type: ACTUATOR_JSON, schema }
 }

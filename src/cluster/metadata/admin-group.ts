@@ -36,7 +36,6 @@ export type JoinLeaveState =
   | { readonly kind: 'leaving'; readonly cluster: string | undefined; readonly asNew?: boolean }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
-/** The payload of a checkpoint of `_admin`. */
 export type AdminCheckpointPayload = Partial<MetadataState> & {
   readonly here?: JoinLeaveState
   /** Contexts whose removal was still pending. Written only by release 0.3.0. */

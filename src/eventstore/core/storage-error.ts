@@ -6,10 +6,7 @@ import {
 } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 
-/**
- * Converts a failed write into a client error: AXONIQ-9100 if storage is full or corrupt, and AXONIQ-1900 if it is busy. Other errors pass
- * through.
- */
+/** Converts a failed write into AXONIQ-9100 if storage is full or corrupt, or AXONIQ-1900 if it is busy. Other errors pass through. */
 export function toWriteError(error: unknown): unknown {
   if (error instanceof StorageFullError || error instanceof StorageCorruptionError)
     return new ServerError('AXONIQ-9100', error.message, { cause: error })

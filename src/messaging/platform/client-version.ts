@@ -13,10 +13,7 @@ export function supportsInstructionResults(version: string): boolean {
   return matchesAny(version, RESULT_VERSIONS)
 }
 
-/**
- * Returns whether a version meets any of the requirements. Only the last number of a requirement is a minimum: 4.2.1 matches 4.2.5 but not
- * 4.3.0.
- */
+/** Returns whether a version meets any requirement. Only the last number is a minimum: 4.2.1 matches 4.2.5 but not 4.3.0. */
 function matchesAny(version: string, requirements: readonly string[]): boolean {
   const actual = parse(version)
   if (actual === undefined) return false

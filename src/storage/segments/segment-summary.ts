@@ -36,10 +36,7 @@ export interface SegmentToVerify extends SegmentSummary {
   readonly beforeRead?: () => Promise<void>
 }
 
-/**
- * Reads a whole file and verifies every event, every record and the footer. Throws StorageCorruptionError unless it is the expected
- * segment.
- */
+/** Verifies every event and record of a file, and its footer. Throws StorageCorruptionError unless it is the expected segment. */
 export async function verifySegment(
   fs: FileSystem,
   path: string,

@@ -35,10 +35,7 @@ export interface RecordLocation {
 
 export type TransactionVisitor = (record: TransactionRecord, at: RecordLocation) => void
 
-/**
- * The end of a context's segments, as stored in a checkpoint. Everything below it is fsynced, and recovery replays everything above it from
- * the journal.
- */
+/** The end of a context's segments at a checkpoint. Earlier data is fsynced, and later data is replayed from the journal. */
 export interface SegmentCheckpoint {
   /** First token of the active segment. */
   readonly segment: number
@@ -50,10 +47,7 @@ export interface SegmentCheckpoint {
   readonly recordsCrc?: number
 }
 
-/**
- * Identifies the content of a segment by the checksums in its record headers. It is the same on every replica, and is stored and sent to
- * peers as JSON.
- */
+/** Identifies a segment's content by its record checksums. It is the same on every replica, and is stored and sent as JSON. */
 export interface SegmentSummary {
   /** First token of the segment. */
   readonly segment: number

@@ -95,10 +95,7 @@ export class QuarantineManager {
     return statuses
   }
 
-  /**
-   * Destroys an entry on an operator's command. Rejects with AXONIQ-1302 if it does not exist, and with AXONIQ-1900 while it is being
-   * modified.
-   */
+  /** Destroys an entry on an operator's command. Rejects with AXONIQ-1302 if it is unknown, or AXONIQ-1900 while it is in use. */
   async purge(id: string): Promise<void> {
     await this.#purge(await this.#find(id), { kind: 'ordered' })
   }

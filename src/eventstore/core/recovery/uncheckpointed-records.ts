@@ -1,10 +1,7 @@
 import { RECORD_HEADER_BYTES, type TransactionRecord } from '../../../storage/index.js'
 import { hasClassicEvents } from '../append/transaction-scan.js'
 
-/**
- * Maximum size of the lost transactions, which are held in memory. With default settings, a checkpoint is written before this much data
- * accumulates.
- */
+/** Maximum size of the lost transactions, which are held in memory. By default, checkpoints keep them below this size. */
 const LOST_BYTES_MAX = 256 * 1024 * 1024
 
 /** Collects the transactions in the event files that follow the checkpoint, and determines which of them lie beyond the end of the log. */

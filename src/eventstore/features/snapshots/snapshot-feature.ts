@@ -57,10 +57,7 @@ export class SnapshotApi {
     throwIfServerError(await store.propose(encodeEntry(store.header(kind), event)))
   }
 
-  /**
-   * Returns an aggregate's snapshots from `from` to `to` (inclusive), newest first (EventStore.ListAggregateSnapshots). A `limit` ≤ 0 means
-   * no limit.
-   */
+  /** Returns an aggregate's snapshots from `from` to `to` (inclusive), newest first. A `limit` ≤ 0 means no limit. */
   async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
     if (!isValidAggregateId(aggregateId)) return []
     await this.store.caughtUp()

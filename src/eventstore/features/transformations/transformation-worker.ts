@@ -124,10 +124,7 @@ export class TransformationWorker {
     )
   }
 
-  /**
-   * Waits for a checkpoint at the applied index. A restart resumes from the last checkpoint, so files and keys must never be newer than
-   * that checkpoint.
-   */
+  /** Waits for a checkpoint at the applied index. Files and keys must never be newer than the checkpoint that a restart uses. */
   #checkpoint(): Promise<void> {
     const { store, checkpointer, waiter } = this.#environment
     const { sequencer, group } = store.options

@@ -128,10 +128,7 @@ export class EventFeed {
     return this.#reader.cursor.next(EVENTS_PER_ROUND, BYTES_PER_ROUND)
   }
 
-  /**
-   * Sends a batch to the leaseholders. A client that hits backpressure still gets the rest of the batch, so that its segments stay at the
-   * same position.
-   */
+  /** Sends a batch to the leaseholders. Even a client under backpressure gets the whole batch, so its segments stay aligned. */
   #distribute({ firstToken, events }: EventRun, hashes: readonly number[]): void {
     const { positions, earlier } = this.record
     const receivers = positions.map((_, segment) => {
