@@ -11,12 +11,12 @@ export async function outputs() {
   return [{ path: 'docs/reference/configuration.md', content: document(module) }]
 }
 
-function document({ PROPERTY_TABLE, environmentName }) {
+function document({ PROPERTY_TABLE, toEnvVarName }) {
   const supported = PROPERTY_TABLE.filter(({ noEffect }) => noEffect === undefined)
   const ignored = PROPERTY_TABLE.filter(({ noEffect }) => noEffect !== undefined)
   const blocks = [introduction(supported.length, ignored.length), '## Supported properties']
   for (const [title, properties] of groupBy(supported, 'group'))
-    blocks.push(`### ${title}`, properties.map(property => entry(property, environmentName)).join('\n'))
+    blocks.push(`### ${title}`, properties.map(property => entry(property, toEnvVarName)).join('\n'))
   blocks.push(ignoredIntroduction)
   for (const [reason, properties] of groupBy(ignored, 'noEffect'))
     blocks.push(`**${reason}**`, properties.map(ignoredEntry).join('\n'))
@@ -30,12 +30,12 @@ function groupBy(properties, field) {
   return groups
 }
 
-function entry(property, environmentName) {
+function entry(property, toEnvVarName) {
   const details = [
     `Type: ${type(property)}`,
     `Default: ${defaultOf(property)}`,
     property.aliases && `Alias: ${property.aliases.map(code).join(', ')}`,
-    `Environment: ${code(environmentOf(property, environmentName))}`
+    `Environment: ${code(environmentOf(property, toEnvVarName))}`
   ]
   const secret = property.sensitive ? ' The value is secret and is never displayed.' : ''
   return `* ${code(property.name)}: ${property.doc}${secret}\n  ${details.filter(Boolean).join('. ')}.`
@@ -46,10 +46,10 @@ function ignoredEntry({ name, aliases, doc }) {
 }
 
 /** Returns the environment variable for a property, leaving the `<key>` of a map unchanged. */
-function environmentOf({ name }, environmentName) {
+function environmentOf({ name }, toEnvVarName) {
   return name
     .split(/(<[^>]*>)/)
-    .map(fragment => (fragment.startsWith('<') ? fragment : environmentName(fragment)))
+    .map(fragment => (fragment.startsWith('<') ? fragment : toEnvVarName(fragment)))
     .join('')
 }
 

@@ -1,10 +1,10 @@
-import { type BalancedProcessors, isSameProcessor, type ProcessorIdentity } from '../messaging/index.js'
+import { type AutoBalancedProcessors, isSameProcessor, type ProcessorIdentity } from '../messaging/index.js'
 import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
-/** Creates a `BalancedProcessors` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
-export function createBalancingPlan(cluster: Cluster, node: string): BalancedProcessors {
+/** Creates a `AutoBalancedProcessors` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
+export function createBalancingPlan(cluster: Cluster, node: string): AutoBalancedProcessors {
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)
     return record !== undefined && balancedIn(record).some(one => isSameProcessor(one, processor))

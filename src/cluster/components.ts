@@ -30,7 +30,7 @@ import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ContextFailure } from './rpc/protocol.js'
-import { Retention } from './tiering/retention.js'
+import { RetentionManager } from './tiering/retention-manager.js'
 
 /** The life-cycle callbacks that `Cluster` provides to its components. */
 export interface LifecycleHooks {
@@ -148,7 +148,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
 
   // Background work on the groups.
   const replication = new ReplicationMonitor(common)
-  const retention: Retention = new Retention(common)
+  const retention: RetentionManager = new RetentionManager(common)
   const repair: ClusterRepair = new ClusterRepair({
     ...common,
     runningOn: group => reports.firstElectionFacts(group).running,

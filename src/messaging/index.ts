@@ -22,7 +22,7 @@ export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instruction-tracker.js'
 export type { Platform } from './platform/platform.js'
 export { BALANCING_STRATEGIES } from './processor/event-processors.js'
-export { type BalancedProcessors, STRATEGY_NAMES } from './processor/processor-balancer.js'
+export { type AutoBalancedProcessors, STRATEGY_NAMES } from './processor/processor-balancer.js'
 export { processorOverview, processorWarnings } from './processor/processor-overview.js'
 export type {
   ProcessorIdentity,

@@ -3,7 +3,11 @@ import type { HttpRequest, JsonSchema } from '../../../src/wire/index.js'
 const ACTUATOR_JSON = 'application/vnd.spring-boot.actuator.v3+json'
 
 /** The fields shared by the read-only actuator routes. */
-export const ACTUATOR_ROUTE_BASE = { method: 'GET', operation: 'OPEN', group: 'Health and metrics' } as const
+export const ACTUATOR_ROUTE_DEFAULTS = {
+  method: 'GET',
+  operation: 'OPEN',
+  group: 'Health and metrics'
+} as const
 
 export function describeActuatorResponse<Schema extends JsonSchema>(description: string, schema: Schema) {
   return { description, type: ACTUATOR_JSON, schema }

@@ -1,7 +1,7 @@
 import { type Infer, Type } from '../../../src/api/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { requestPath } from '../incoming-request.js'
-import { ACTUATOR_ROUTE_BASE, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
+import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 import { type EnvironmentRoutesOptions, environmentRoutes } from './environment-routes.js'
 import { type HealthRoutesOptions, healthRoutes } from './health-routes.js'
 import { type LoggersRoutesOptions, loggersRoutes } from './loggers-routes.js'
@@ -32,7 +32,7 @@ export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
   if (options.basePath === '' || options.hidesLinks) return routes
   const Link = Type.Object({ href: Type.String(), templated: Type.Boolean() })
   const linksRoute = defineRoute({
-    ...ACTUATOR_ROUTE_BASE,
+    ...ACTUATOR_ROUTE_DEFAULTS,
     path: options.basePath,
     summary: 'List the exposed endpoints',
     responses: {
@@ -74,7 +74,7 @@ function allEndpoints(options: ActuatorOptions): Endpoint[] {
 function infoRoute({ basePath, app }: ActuatorOptions): HttpRoute {
   const App = Type.Object({ name: Type.String(), description: Type.String(), version: Type.String() })
   return defineRoute({
-    ...ACTUATOR_ROUTE_BASE,
+    ...ACTUATOR_ROUTE_DEFAULTS,
     path: `${basePath}/info`,
     summary: 'Get the product name and version',
     responses: {

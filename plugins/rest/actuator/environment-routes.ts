@@ -1,7 +1,7 @@
 import { EnvironmentJson, PropertyJson, Type } from '../../../src/api/index.js'
 import { type ConfigurationReport, type EffectiveProperty, SECRET_MASK } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACTUATOR_ROUTE_BASE, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
+import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
 export interface EnvironmentRoutesOptions {
   readonly basePath: string
@@ -9,7 +9,7 @@ export interface EnvironmentRoutesOptions {
   readonly profiles: readonly string[]
 }
 
-const COMMON = { ...ACTUATOR_ROUTE_BASE, operation: 'ADMINISTER_NODE', adminContext: true } as const
+const COMMON = { ...ACTUATOR_ROUTE_DEFAULTS, operation: 'ADMINISTER_NODE', adminContext: true } as const
 /** Properties with these names are masked even if they are not declared as secret, because existing tools expect that. */
 const SECRET_NAMES = /password|secret|key|token|credentials/i
 

@@ -9,7 +9,7 @@ import {
 } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRequest, type HttpRoute } from '../../../src/wire/index.js'
 import type { RestOptions } from '../rest-options.js'
-import { ACTUATOR_ROUTE_BASE, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
+import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
 /** Health statuses, most severe first. */
 const SEVERITY: readonly HealthStatus[] = ['DOWN', 'OUT_OF_SERVICE', 'WARN', 'UP', 'UNKNOWN']
@@ -48,7 +48,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
   }
   return [
     defineRoute({
-      ...ACTUATOR_ROUTE_BASE,
+      ...ACTUATOR_ROUTE_DEFAULTS,
       path: `${basePath}/health`,
       summary: 'Get the health of this node',
       responses: {
@@ -68,7 +68,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
       }
     }),
     defineRoute({
-      ...ACTUATOR_ROUTE_BASE,
+      ...ACTUATOR_ROUTE_DEFAULTS,
       path: `${basePath}/health/:component`,
       summary: 'Get the health of one component',
       params: Type.Object({ component: Type.String({ description: 'Component name', examples: ['raft'] }) }),
@@ -81,7 +81,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
     }),
     ...(probes ? Object.entries(PROBES) : []).map(([probe, component]) =>
       defineRoute({
-        ...ACTUATOR_ROUTE_BASE,
+        ...ACTUATOR_ROUTE_DEFAULTS,
         path: `${basePath}/health/${probe}`,
         summary: `Get the result of the ${probe} probe`,
         responses: COMPONENT_RESPONSES,

@@ -1,7 +1,7 @@
 import { LoggerJson, LoggersJson, Type } from '../../../src/api/index.js'
 import { LOG_LEVELS, type LoggerControl, type LoggerLevel, parseLevel } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACTUATOR_ROUTE_BASE, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
+import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
 export interface LoggersRoutesOptions {
   readonly basePath: string
@@ -11,7 +11,7 @@ export interface LoggersRoutesOptions {
 /** The levels that are listed to clients. FATAL is accepted too, but nothing is logged at that level. */
 const OFFERED = [...LOG_LEVELS].reverse().filter(level => level !== 'FATAL')
 const LOGGER_NAME = /^[\w$-]+(\.[\w$-]+)*$/
-const COMMON = { ...ACTUATOR_ROUTE_BASE, operation: 'ADMINISTER_NODE', adminContext: true } as const
+const COMMON = { ...ACTUATOR_ROUTE_DEFAULTS, operation: 'ADMINISTER_NODE', adminContext: true } as const
 const LoggerParams = Type.Object({ name: Type.String({ description: 'Logger name', examples: ['ROOT'] }) })
 
 /** Returns the routes of `/actuator/loggers`, which show the log levels and change them until the next restart. */

@@ -8,7 +8,7 @@ import {
   systemClock
 } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACTUATOR_ROUTE_BASE, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
+import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 import { inBatches } from './in-batches.js'
 import { metricJson, percentileJson } from './metric-json.js'
 import { hasPercentiles, PERCENTILE_SUFFIX, QUANTILES } from './percentiles.js'
@@ -27,7 +27,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
   const collected = coalesced(systemClock, () => collect(options), { isSerial: true })
   return [
     defineRoute({
-      ...ACTUATOR_ROUTE_BASE,
+      ...ACTUATOR_ROUTE_DEFAULTS,
       path: `${options.basePath}/metrics`,
       summary: 'List the metrics of this node',
       responses: { 200: describeActuatorResponse('The metric names', MetricNames) },
@@ -37,7 +37,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
       }
     }),
     defineRoute({
-      ...ACTUATOR_ROUTE_BASE,
+      ...ACTUATOR_ROUTE_DEFAULTS,
       path: `${options.basePath}/metrics/:name`,
       summary: 'Get a metric',
       params: Type.Object({
@@ -62,7 +62,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
 export function prometheusRoute(options: MetricsRoutesOptions): HttpRoute {
   const text = coalesced(systemClock, () => scrape(options), { isSerial: true })
   return defineRoute({
-    ...ACTUATOR_ROUTE_BASE,
+    ...ACTUATOR_ROUTE_DEFAULTS,
     path: `${options.basePath}/prometheus`,
     summary: 'Get all metrics for Prometheus',
     responses: {

@@ -6,7 +6,7 @@ import { isSameProcessor, type ProcessorIdentity, type ProcessorStatus } from '.
 import { planSegmentMoves } from './thread-number-balance.js'
 
 /** The set of event processors that are balanced automatically. It is stored in the cluster metadata. */
-export interface BalancedProcessors {
+export interface AutoBalancedProcessors {
   includes(processor: ProcessorIdentity): boolean
   /** Returns the event processors that this node must balance. Each event processor is assigned to exactly one node. */
   assignedToThisNode(): readonly ProcessorIdentity[]
@@ -32,7 +32,7 @@ interface Imbalance {
  */
 export class ProcessorBalancer {
   readonly stats = { attempts: 0, failures: 0 }
-  #plan: BalancedProcessors | undefined
+  #plan: AutoBalancedProcessors | undefined
   readonly #nextRound: DelayedTask
   #imbalances = new Map<string, Imbalance>()
 
@@ -47,7 +47,7 @@ export class ProcessorBalancer {
   }
 
   /** Starts balancing the event processors in `plan`. */
-  follow(plan: BalancedProcessors): void {
+  follow(plan: AutoBalancedProcessors): void {
     this.#plan = plan
     this.#nextRound.schedule(ROUND_MS)
   }

@@ -100,8 +100,8 @@ export type OffloadedReader = (read: OffloadedRead) => Promise<void>
 
 /** Corrections that readers must apply to events until the files have been rewritten. */
 export interface EventOverlay {
-  /** Returns false if no event with `from` ≤ token < `to` needs a correction. */
-  covers(from: number, to: number): boolean
+  /** Returns whether any event with `from` ≤ token < `to` may need a correction. */
+  mayAffect(from: number, to: number): boolean
   /** Applies the corrections to the run. May return only a prefix of the run, but always returns at least one event. */
   correct(run: EventRun): Promise<Buffer[]>
 }

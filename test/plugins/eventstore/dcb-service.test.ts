@@ -67,7 +67,7 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
   ]
   for (const [method, pattern, ...messages] of refusals)
     await t.rejects(port.call(method, ...messages), pattern, `${method} ${pattern}`)
-  t.same(store.state.stateOf(dcbFeature).now, { head: 1, tagChanges: 0 })
+  t.same(store.state.stateOf(dcbFeature).position, { head: 1, tagChanges: 0 })
   t.equal(budget.usedBytes, 0)
   await t.resolves(
     port.call(

@@ -17,7 +17,7 @@ import { checkSequences } from './sequence-reserver.js'
 /** The aggregate state's dependencies on other features. They are used in DCB contexts, where aggregate events are looked up by tag. */
 export interface AggregateStateDeps {
   readonly dcb: {
-    readonly now: ConditionCheckProgress
+    readonly position: ConditionCheckProgress
     search(criteria: Criteria, slicer: TimeSlicer): EventSearch
     keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]>
   }

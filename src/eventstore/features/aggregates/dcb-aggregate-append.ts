@@ -97,7 +97,7 @@ export class DcbAggregateAppend {
   }
 
   async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
-    const checked = state.deps.dcb.now
+    const checked = state.deps.dcb.position
     const tags: { key: Buffer; value: Buffer }[] = []
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {

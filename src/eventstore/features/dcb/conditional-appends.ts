@@ -70,12 +70,12 @@ export class ConditionalAppends {
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<AppendResult | AppendConflict> {
-    const { now } = this.#state
+    const { position } = this.#state
     const isMet =
       condition === undefined ||
-      this.#state.isDefinitelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
+      this.#state.isDefinitelyMet(condition, since ?? { head: 0, tagChanges: position.tagChanges })
     const checked = isMet
-      ? now
+      ? position
       : await this.slowChecks.measure(condition, () => this.#check(condition, slicer, since))
     if ('conflict' in checked) return checked
     const header = this.store.header(DcbEntry.appendIf)
@@ -98,12 +98,12 @@ export class ConditionalAppends {
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<ConditionCheckProgress | AppendConflict> {
-    const { tagChanges } = this.#state.now
+    const { tagChanges } = this.#state.position
     const outcome = await this.#search(condition, slicer, since)
     if (!('conflict' in outcome)) return outcome
     // A previous leader may have acknowledged a tag removal that this node has not applied yet.
     await this.store.caughtUp()
-    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, slicer, since)
+    return this.#state.position.tagChanges === tagChanges ? outcome : this.#search(condition, slicer, since)
   }
 
   #search(
@@ -112,16 +112,16 @@ export class ConditionalAppends {
     since?: ConditionCheckProgress
   ): Promise<ConditionCheckProgress | AppendConflict> {
     return this.state.read(async dcb => {
-      let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
+      let checked = since ?? { head: 0, tagChanges: dcb.position.tagChanges }
       for (let round = 1; ; round++) {
-        const { now } = dcb
+        const { position } = dcb
         // Check the tombstones last, so that they cover events deleted during the search.
         const conflict =
           (await dcb.findConflict(condition, checked, slicer)) ??
           (await dcb.tombstones.lastMatch(condition.criteria, Math.max(condition.from, checked.head), slicer))
         if (conflict !== undefined) return { conflict }
-        checked = now
-        const backlog = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
+        checked = position
+        const backlog = dcb.position.head - position.head + dcb.position.tagChanges - position.tagChanges
         if (backlog <= UNCHECKED_BACKLOG_MAX || round === CHECK_ROUNDS_MAX) return checked
       }
     })

@@ -113,7 +113,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   /** The current head and tag change count. A condition check that starts now covers everything up to this point. */
-  get now(): ConditionCheckProgress {
+  get position(): ConditionCheckProgress {
     return { head: this.segments.nextToken, tagChanges: this.changes.count }
   }
 
@@ -134,7 +134,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     checked: ConditionCheckProgress,
     slicer: TimeSlicer
   ): Promise<number | undefined> {
-    const { head, tagChanges } = this.now
+    const { head, tagChanges } = this.position
     // Tag changes remain in the state store even after their event has been deleted.
     const oldest = this.tombstones.areRelevant ? 0 : this.segments.firstToken
     try {

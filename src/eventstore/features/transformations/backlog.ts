@@ -36,7 +36,7 @@ export class TransformationBacklog implements EventOverlay {
     )
   }
 
-  covers(from: number, to: number): boolean {
+  mayAffect(from: number, to: number): boolean {
     return this.items.length > 0 && this.items.some(item => needsCorrections(item, from, to))
   }
 

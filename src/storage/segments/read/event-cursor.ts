@@ -60,7 +60,7 @@ export class EventCursor {
     const { tail, corrections } = this.source
     const { token } = this.#position
     if (token >= tail.nextToken || this.#closed) return { firstToken: token, events: [] }
-    const run = corrections?.covers(token, token + countMax)
+    const run = corrections?.mayAffect(token, token + countMax)
       ? this.#readCorrected(corrections, countMax, bytesMax, positions)
       : this.#readStored(countMax, bytesMax, positions)
     if (!(run instanceof Promise)) return run

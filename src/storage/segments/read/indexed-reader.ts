@@ -38,7 +38,7 @@ export class IndexedReader {
   }
 
   #read(segment: Segment, positions: readonly number[], bytesMax: number, wereJustRead: boolean) {
-    if (this.source.corrections?.covers(segment.firstToken, segment.nextToken))
+    if (this.source.corrections?.mayAffect(segment.firstToken, segment.nextToken))
       return this.#corrected(segment, positions, bytesMax)
     if (segment.version === 0) return this.#points.eventsAt(segment, positions, bytesMax, wereJustRead)
     return this.#current(segment, positions).then(current =>

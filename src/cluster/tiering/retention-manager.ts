@@ -44,7 +44,7 @@ const RETRY_MS_MAX = 10_000
 const FAILURES_TO_REPORT = 3
 
 /** Runs tiered storage and deletion by age for all contexts on this node. Also lets their stores read from replicas on other nodes. */
-export class Retention {
+export class RetentionManager {
   readonly reads: RemoteSegmentReader
   readonly guard: LastCopyGuard
   readonly methods: readonly GrpcMethod[]
