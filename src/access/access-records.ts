@@ -15,7 +15,7 @@ export interface ApplicationRecord {
 /** A registered user. Stored and replicated as JSON. */
 export interface UserRecord {
   readonly name: string
-  /** The password hash, from `Passwords.hash`. A user without one cannot log in. */
+  /** The password hash, from `PasswordHasher.hash`. A user without one cannot log in. */
   readonly password?: string
   readonly grants: Grants
 }

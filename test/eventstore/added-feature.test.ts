@@ -3,7 +3,7 @@ import { builtInFeatures } from '../../src/eventstore/assemble.js'
 import { encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
 import { defineFeature } from '../../src/eventstore/core/feature.js'
 import { configureFeature, FeatureSet } from '../../src/eventstore/core/feature-set.js'
-import { contextBucket } from '../../src/eventstore/core/state/keys.js'
+import { bucketForContext } from '../../src/eventstore/core/state/keys.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
@@ -24,7 +24,7 @@ const bookmarkFeature = defineFeature({
   keyKinds: BookmarkKey,
   initial: 0,
   open({ overlay, keySpace }, saved: number) {
-    const bucket = contextBucket(BookmarkKey.bookmark, keySpace)
+    const bucket = bucketForContext(BookmarkKey.bookmark, keySpace)
     let count = saved
     return {
       prepare: () => undefined,

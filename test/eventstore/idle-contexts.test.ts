@@ -1,5 +1,5 @@
 import t from 'tap'
-import { contextBucket } from '../../src/eventstore/core/state/keys.js'
+import { bucketForContext } from '../../src/eventstore/core/state/keys.js'
 import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { newDisk } from '../storage/segments/stores.js'
@@ -44,7 +44,7 @@ t.test(
   async t => {
     const store = new MemoryKeyValueStore()
     await store.open()
-    const keys = [2, 3, 4, 1999, 2000, 2001].map(keySpace => contextBucket(SCHEMA.keyKinds[1]!, keySpace))
+    const keys = [2, 3, 4, 1999, 2000, 2001].map(keySpace => bucketForContext(SCHEMA.keyKinds[1]!, keySpace))
     const batch = store.batch()
     for (const key of keys) batch.put(key, key)
     await batch.write({ sync: false })

@@ -12,8 +12,8 @@ import {
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { TimeIndex } from '../../src/eventstore/core/index/time-index.js'
 import {
-  aggregateBucket,
-  contextBucket,
+  bucketForAggregate,
+  bucketForContext,
   encodeSortable,
   KeyKind
 } from '../../src/eventstore/core/state/keys.js'
@@ -47,8 +47,8 @@ t.test("keys sort numerically, and one aggregate's key range never includes anot
       }
     )
   )
-  const short = aggregateBucket(KeyKind.aggregateRun, 1, 'a')
-  const long = aggregateBucket(KeyKind.aggregateRun, 1, 'ab')
+  const short = bucketForAggregate(KeyKind.aggregateRun, 1, 'a')
+  const long = bucketForAggregate(KeyKind.aggregateRun, 1, 'ab')
   t.not(long.subarray(0, short.length).compare(short), 0)
   t.end()
 })
@@ -215,10 +215,10 @@ async function writePending(index: AggregateIndex, store: MemoryKeyValueStore): 
   for (const pending of index.pending) {
     for (const [id, run] of pending.runs()) {
       batch.put(
-        Buffer.concat([aggregateBucket(KeyKind.aggregateRun, 1, id), encodeSortable(pending.extent)]),
+        Buffer.concat([bucketForAggregate(KeyKind.aggregateRun, 1, id), encodeSortable(pending.extent)]),
         encodeRun(run)
       )
-      const key = Buffer.concat([contextBucket(KeyKind.highestSequence, 1), Buffer.from(id)])
+      const key = Buffer.concat([bucketForContext(KeyKind.highestSequence, 1), Buffer.from(id)])
       batch.put(key, encodeSortable(run.firstSequence + run.positions.length - 1))
     }
   }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { alternateKeySpace, contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
+import { alternateKeySpace, bucketForContext, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { filesDigest } from './files-digest.js'
@@ -199,7 +199,7 @@ function digestOf({ eventStore }: Member, upToToken: number): Promise<string> {
 
 async function hasKeys(store: KeyValueStore, keySpace: number): Promise<boolean> {
   for (const kind of SCHEMA.keyKinds) {
-    const gte = contextBucket(kind, keySpace)
+    const gte = bucketForContext(kind, keySpace)
     for await (const _ of store.iterate({ gte, lt: prefixEnd(gte), limit: 1 })) return true
   }
   return false

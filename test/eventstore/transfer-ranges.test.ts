@@ -1,5 +1,5 @@
 import t from 'tap'
-import { contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
+import { bucketForContext, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
 import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/core/transfer/chunks.js'
 import {
@@ -79,7 +79,7 @@ async function change(
   for (let i = 0; i < count; i++) {
     const kind = SCHEMA.keyKinds[random.below(SCHEMA.keyKinds.length)]!
     const suffix = Buffer.from(`${random.below(100)}`.repeat(1 + random.below(3)))
-    const key = Buffer.concat([contextBucket(kind, space), suffix])
+    const key = Buffer.concat([bucketForContext(kind, space), suffix])
     if (random.chance(0.2)) batch.delete(key)
     else
       batch.put(key, Buffer.alloc(random.chance(0.01) ? 2_500_000 : random.below(40_000), random.below(256)))
@@ -90,7 +90,7 @@ async function change(
 async function dump(store: KeyValueStore, space: number): Promise<string> {
   const items: string[] = []
   for (const kind of SCHEMA.keyKinds) {
-    const gte = contextBucket(kind, space)
+    const gte = bucketForContext(kind, space)
     for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) }))
       items.push(`${toRelativeKey(key).toString('hex')}=${value.length}:${value[0]}`)
   }

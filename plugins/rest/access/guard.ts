@@ -31,7 +31,7 @@ export interface AuthGuardOptions {
 const ADMIN_CONTEXT = '_admin'
 const TOKEN_HEADERS = ['axoniq-access-token', 'access-token']
 
-/** Creates the `Guard` of a port with access control. */
+/** Creates the `AuthGuard` of a port with access control. */
 export function createAuthGuard(options: AuthGuardOptions): AuthGuard {
   return async request => {
     if (isOpen(request)) {

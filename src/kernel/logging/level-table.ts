@@ -2,7 +2,7 @@ export const LOG_LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', '
 
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
-/** Returns the index of a level in `LEVELS`. A record is written if the rank of its level is at least the rank of the logger's level. */
+/** Returns the index of a level in `LOG_LEVELS`. A record is written if the rank of its level is at least the rank of the logger's level. */
 export function levelRank(level: LogLevel): number {
   return LOG_LEVELS.indexOf(level)
 }

@@ -51,7 +51,7 @@ export abstract class MessageRouter<
     return this.byName.values()
   }
 
-  /** Opens a handler stream; the client identifies itself in its first message. Throws if `Admission` rejects the stream. */
+  /** Opens a handler stream; the client identifies itself in its first message. Throws if `AdmissionControl` rejects the stream. */
   openHandlerStream(context: string, out: OutboundStream): S {
     this.shared.admission.checkHandlerStream(context)
     return this.context(context).openStream(out)

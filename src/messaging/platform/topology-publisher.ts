@@ -8,7 +8,7 @@ const REMOVED = { command: UpdateType.REMOVE_COMMAND_HANDLER, query: UpdateType.
 /** A client that subscribes to the handler topology of its context. */
 export interface TopologySubscriber {
   readonly context: string
-  /** Sends a message. Returns false to signal backpressure, in which case `Topology.resume` is called once the transport has drained. */
+  /** Sends a message. Returns false to signal backpressure, in which case `TopologyPublisher.resume` is called once the transport has drained. */
   write(message: Buffer): boolean
 }
 

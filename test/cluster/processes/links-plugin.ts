@@ -3,7 +3,7 @@ import { type PeerAddress, PeerConnectivity } from '../../../src/peers/index.js'
 
 /**
  * Makes a node connect to its peers through proxies that the test controls. Must be listed in `myelin.plugins` before the plugins that call
- * `PeerLink.setMembers`.
+ * `PeerConnectivity.setMembers`.
  */
 export default definePlugin({
   name: 'links',

@@ -36,7 +36,7 @@ export class ObservedGroups {
     this.#groups.delete(group)
   }
 
-  /** Handles a `MembersNotice` or an `Exclusion`. Returns false for any other message, because those are meant for a replica. */
+  /** Handles a `MembersNotice` or an `ExclusionNotice`. Returns false for any other message, because those are meant for a replica. */
   handle(leader: string, group: number, message: Message): boolean {
     // A member without a log is also notified when it is removed.
     if (decodeExclusion(message) !== undefined)

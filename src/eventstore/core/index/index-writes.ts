@@ -1,7 +1,7 @@
 import type { KeyValueStore } from '../../../storage/index.js'
 import {
-  aggregateBucket,
-  contextBucket,
+  bucketForAggregate,
+  bucketForContext,
   encodeSortable,
   type KeyChange,
   KeyKind,
@@ -37,10 +37,10 @@ export async function writeIndexes(
 
 function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
   const extent = encodeSortable(complete.extent)
-  const highest = contextBucket(KeyKind.highestSequence, keySpace)
+  const highest = bucketForContext(KeyKind.highestSequence, keySpace)
   for (const [aggregateId, run] of complete.runs()) {
     yield batch => {
-      const bucket = aggregateBucket(KeyKind.aggregateRun, keySpace, aggregateId)
+      const bucket = bucketForAggregate(KeyKind.aggregateRun, keySpace, aggregateId)
       batch.put(Buffer.concat([bucket, extent]), encodeRun(run))
       const last = run.firstSequence + run.positions.length - 1
       batch.put(Buffer.concat([highest, Buffer.from(aggregateId, 'utf8')]), encodeSortable(last))

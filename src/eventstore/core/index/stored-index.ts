@@ -1,7 +1,7 @@
 import type { KeyValueStore } from '../../../storage/index.js'
 import {
-  aggregateBucket,
-  contextBucket,
+  bucketForAggregate,
+  bucketForContext,
   decodeSortable,
   encodeSortable,
   KeyKind,
@@ -28,7 +28,7 @@ export class StoredIndex {
 
   /** Returns the highest stored sequence number of each aggregate, or -1 for an aggregate that is not in the store. */
   async highestSequences(aggregateIds: readonly string[]): Promise<number[]> {
-    const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
+    const bucket = bucketForContext(KeyKind.highestSequence, this.options.keySpace)
     const keys = aggregateIds.map(id => Buffer.concat([bucket, Buffer.from(id, 'utf8')]))
     const values = await this.options.store.getMany(keys)
     return values.map(value => (value === undefined ? -1 : decodeSortable(value)))
@@ -55,7 +55,7 @@ export class StoredIndex {
 
   /** Yields the ids of all aggregates in batches. No iterator stays open between batches. */
   async *aggregateIds(idsPerSlice: number): AsyncGenerator<string[]> {
-    const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
+    const bucket = bucketForContext(KeyKind.highestSequence, this.options.keySpace)
     const lt = prefixEnd(bucket)
     for (let gte = bucket; ; ) {
       const keys = await listKeys(this.options.store, { gte, lt, limit: idsPerSlice })
@@ -66,7 +66,7 @@ export class StoredIndex {
   }
 
   async #readRuns(aggregateId: string, from: number, beforeExtent: number): Promise<CachedRuns> {
-    const gte = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
+    const gte = bucketForAggregate(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
     const lt = Buffer.concat([gte, encodeSortable(beforeExtent)])
     // Forward iteration is faster, but a read that starts after an aggregate snapshot needs only the last runs.
     const reverse = from > 0

@@ -12,7 +12,7 @@ import {
 import { scanFrames } from '../append/transaction-scan.js'
 import type { CoreDeps } from '../event-store-options.js'
 import { decodeRun } from '../index/extent-index.js'
-import { BUCKET_BYTES, bucketRange, contextBucket, decodeSortable, KeyKind } from '../state/keys.js'
+import { BUCKET_BYTES, bucketForContext, bucketRange, decodeSortable, KeyKind } from '../state/keys.js'
 import { type LostEventIdentity, placeholderFrames } from './placeholders.js'
 import type { PlaceholderScope } from './repairable-files.js'
 import { subtractRanges } from './token-ranges.js'
@@ -116,7 +116,7 @@ async function identifyByIndex(
     }
   }
   for (const { identities } of losses) identities.sort((a, b) => a.position! - b.position!)
-  const bucket = contextBucket(KeyKind.highestSequence, keySpace)
+  const bucket = bucketForContext(KeyKind.highestSequence, keySpace)
   return async (aggregateId: string) => {
     const value = await store.get(Buffer.concat([bucket, Buffer.from(aggregateId, 'utf8')]))
     return value === undefined ? -1 : decodeSortable(value)

@@ -9,7 +9,7 @@ import {
 import type { ContextDefinition, CoreDeps } from '../event-store-options.js'
 import { PreservedState } from '../preserved/preserved-state.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
-import { LABEL_FILE, readLabel, readLabelUnchecked } from './replica-label.js'
+import { LABEL_FILE, readLabel, readLabelIfIntact } from './replica-label.js'
 
 /** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
 export const QUARANTINE_DIRECTORY = '_quarantine'
@@ -213,7 +213,7 @@ export class Quarantine {
   async #readSibling(name: string): Promise<QuarantineEntry> {
     const directory = join(this.options.directory, name)
     const id = name.slice(SIBLING_PREFIX.length)
-    const label = await readLabelUnchecked({ ...this.options, directory })
+    const label = await readLabelIfIntact({ ...this.options, directory })
     const { cluster, contextId, member, name: context = id.split('.')[0]! } = label ?? {}
     const reason = id.split('.').at(-1) as QuarantineReason
     return { reason, context, cluster, contextId, member, id, directory, atMs: 0, isComplete: true }

@@ -4,8 +4,8 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { CoreDeps } from '../event-store-options.js'
 import {
   alternateKeySpace,
+  bucketForContext,
   bucketRange,
-  contextBucket,
   initialKeySpace,
   KeyKind,
   prefixEnd,
@@ -85,7 +85,7 @@ export class ReplicaEraser {
   async eraseAfter(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)
-    const key = contextBucket(KeyKind.erasure, contextId)
+    const key = bucketForContext(KeyKind.erasure, contextId)
     // The next checkpoint fsyncs this key. If the node crashes before then, the _admin log still records the removal.
     await writeKey(this.options.store, key, Buffer.from(name, 'utf8'), { sync: false }).catch(
       (error: unknown) => {
@@ -164,7 +164,7 @@ export class ReplicaEraser {
     const { store, log } = this.options
     this.#tasks.delete(contextId)
     const batch = store.batch()
-    batch.delete(contextBucket(KeyKind.erasure, contextId))
+    batch.delete(bucketForContext(KeyKind.erasure, contextId))
     await batch.write({ sync: false })
     log.info({ context: task.name }, 'removed replica has been erased from the journal and the state store')
   }

@@ -32,14 +32,14 @@ interface Location {
  * checksum matches and the directory still has its original name. The name check protects an operator's copies of the directory.
  */
 export async function readLabel(location: Location): Promise<ReplicaLabel | undefined> {
-  const label = await readLabelUnchecked(location)
+  const label = await readLabelIfIntact(location)
   return label && [label.directory, `context.${label.directory}`].includes(basename(location.directory))
     ? label
     : undefined
 }
 
 /** Like `readLabel`, but skips the name check. For directories that the node itself has renamed. */
-export async function readLabelUnchecked({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
+export async function readLabelIfIntact({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
   const stored = (await readJsonFile(fs, join(directory, LABEL_FILE))) ?? {}
   const { checksum, ...label } = stored as ReplicaLabel & { readonly checksum?: number }
   return checksum === labelChecksum(label) ? label : undefined

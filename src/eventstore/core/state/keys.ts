@@ -51,7 +51,7 @@ export function alternateKeySpace(keySpace: number): number {
 }
 
 /** Returns the key prefix for one kind of key in a key space. */
-export function contextBucket(kind: number, keySpace: number): Buffer {
+export function bucketForContext(kind: number, keySpace: number): Buffer {
   const key = Buffer.allocUnsafe(BUCKET_BYTES)
   key.writeUInt8(kind, 0)
   key.writeUInt32BE(keySpace, 1)
@@ -59,7 +59,7 @@ export function contextBucket(kind: number, keySpace: number): Buffer {
 }
 
 /** Returns the key prefix for one aggregate. The id is length-prefixed, so that it cannot match longer ids that start with it. */
-export function aggregateBucket(kind: number, keySpace: number, aggregateId: string): Buffer {
+export function bucketForAggregate(kind: number, keySpace: number, aggregateId: string): Buffer {
   const length = Buffer.byteLength(aggregateId, 'utf8')
   const key = Buffer.allocUnsafe(7 + length)
   key.writeUInt8(kind, 0)
@@ -83,12 +83,12 @@ export function decodeSortable(bytes: Buffer, offset = 0): number {
 
 /** Returns the key for a token, for the key kinds that use a token as their suffix. */
 export function tokenKey(kind: number, keySpace: number, token: number): Buffer {
-  return Buffer.concat([contextBucket(kind, keySpace), encodeSortable(token)])
+  return Buffer.concat([bucketForContext(kind, keySpace), encodeSortable(token)])
 }
 
 /** Returns the range of all keys of one kind in a key space, or only of those whose suffix is `fromToken` or later. */
 export function bucketRange(kind: number, keySpace: number, fromToken?: number): KeyRange {
-  const bucket = contextBucket(kind, keySpace)
+  const bucket = bucketForContext(kind, keySpace)
   return {
     gte: fromToken === undefined ? bucket : tokenKey(kind, keySpace, fromToken),
     lt: prefixEnd(bucket)

@@ -1,6 +1,13 @@
 import { batched, Mutex } from '../../../kernel/index.js'
 import type { KeyRange, KeyValueStore } from '../../../storage/index.js'
-import { alternateKeySpace, bucketRange, contextBucket, initialKeySpace, KeyKind, prefixEnd } from './keys.js'
+import {
+  alternateKeySpace,
+  bucketForContext,
+  bucketRange,
+  initialKeySpace,
+  KeyKind,
+  prefixEnd
+} from './keys.js'
 
 const PURGE_BATCH = 1000
 
@@ -40,8 +47,8 @@ async function firstUsed(
   sorted: readonly number[]
 ): Promise<number | undefined> {
   if (sorted.length === 0) return undefined
-  const gte = contextBucket(kind, sorted[0]!)
-  const lt = prefixEnd(contextBucket(kind, sorted.at(-1)!))
+  const gte = bucketForContext(kind, sorted[0]!)
+  const lt = prefixEnd(bucketForContext(kind, sorted.at(-1)!))
   for await (const [key] of store.iterate({ gte, lt, limit: 1 })) return key.readUInt32BE(1)
   return undefined
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../../storage/index.js'
-import { BUCKET_BYTES, bucketRange, contextBucket } from '../state/keys.js'
+import { BUCKET_BYTES, bucketForContext, bucketRange } from '../state/keys.js'
 import { CHUNK_BYTES_MAX, encodeKeyValue, type RangeChunk } from './chunks.js'
 import type { KeyRangeDigest } from './manifest.js'
 
@@ -22,7 +22,7 @@ export function toRelativeKey(key: Buffer): Buffer {
 
 /** Inserts a key space into a relative key. This is the inverse of `toRelativeKey`. */
 export function toAbsoluteKey(relative: Buffer, keySpace: number): Buffer {
-  return Buffer.concat([contextBucket(relative.readUInt8(0), keySpace), relative.subarray(1)])
+  return Buffer.concat([bucketForContext(relative.readUInt8(0), keySpace), relative.subarray(1)])
 }
 
 /** Returns the truncated SHA-256 digest of a range's encoded items. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { KeyValueStore } from '../../../storage/index.js'
-import { contextBucket, prefixEnd } from '../state/keys.js'
+import { bucketForContext, prefixEnd } from '../state/keys.js'
 import { purgeRange } from '../state/purge.js'
 import { decodeKeyValues, type RangeChunk } from './chunks.js'
 import { isLastKeyRange, rangeDigest, toAbsoluteKey } from './key-space-scan.js'
@@ -80,7 +80,7 @@ export class StateStaging {
     while (this.#nextEarlier < this.#earlier.length && !isAbove(this.#earlier[this.#nextEarlier]!, end))
       this.#nextEarlier++
     for (const kind of this.keyKinds) {
-      const bucket = contextBucket(kind, this.keySpace)
+      const bucket = bucketForContext(kind, this.keySpace)
       const startsAbove = start.length > 0 && start[0]! > kind
       const endsBelow = !isLastKeyRange(end) && end[0]! < kind
       if (startsAbove || endsBelow) continue

@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import { contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { Term } from '../../core/tags/terms.js'
 import type { TagChange } from './dcb-entries.js'
@@ -97,7 +97,7 @@ export class TagChanges implements SavedTagChanges {
   }
 
   #bucket(kind: number): Buffer {
-    return contextBucket(kind, this.keySpace)
+    return bucketForContext(kind, this.keySpace)
   }
 
   /** Terms are length-prefixed, so no bucket is a prefix of another. */

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { FeatureState } from '../../core/feature.js'
-import { contextBucket } from '../../core/state/keys.js'
+import { bucketForContext } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 import {
   decodeSequence,
@@ -116,7 +116,7 @@ export class KeyedSnapshotState implements FeatureState {
   }
 
   #bucket(kind: number, id: Buffer = EMPTY): Buffer {
-    return Buffer.concat([contextBucket(kind, this.keySpace), id])
+    return Buffer.concat([bucketForContext(kind, this.keySpace), id])
   }
 }
 

@@ -1,7 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
-import { contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { Term } from '../../core/tags/terms.js'
 import {
   type DeletionStep,
@@ -153,7 +153,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   }
 
   get #watermarkBucket(): Buffer {
-    return contextBucket(RetentionKeyKind.watermark, this.context.keySpace)
+    return bucketForContext(RetentionKeyKind.watermark, this.context.keySpace)
   }
 
   #seal(): number {

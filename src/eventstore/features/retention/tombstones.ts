@@ -2,7 +2,7 @@ import { hash } from 'node:crypto'
 import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
 import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
-import { contextBucket } from '../../core/state/keys.js'
+import { bucketForContext } from '../../core/state/keys.js'
 import type { Criteria, DeletedEventMatcher } from '../../core/tags/criteria.js'
 import {
   AGGREGATE_TAG_KEY,
@@ -124,7 +124,7 @@ export class Tombstones implements DeletedEventMatcher {
 
   /** A range read scans all unflushed items in its bucket, so tombstones are spread over 256 buckets by the first byte of their hash. */
   #locate(key: Buffer): [bucket: Buffer, suffix: Buffer] {
-    const bucket = contextBucket(TOMBSTONE_KEY_KIND, this.context.keySpace)
+    const bucket = bucketForContext(TOMBSTONE_KEY_KIND, this.context.keySpace)
     return [Buffer.concat([bucket, key.subarray(0, 1)]), key.subarray(1)]
   }
 }

@@ -1,5 +1,5 @@
 import type { StateServices } from '../../core/feature.js'
-import { contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { ScheduleBody } from './schedule-entries.js'
 
 /** The state store key kinds of the schedule feature. */
@@ -99,11 +99,11 @@ export class ScheduleStore {
   }
 
   #bucket(): Buffer {
-    return contextBucket(ScheduleKeyKind.schedule, this.context.keySpace)
+    return bucketForContext(ScheduleKeyKind.schedule, this.context.keySpace)
   }
 
   #dueBucket(): Buffer {
-    return contextBucket(ScheduleKeyKind.due, this.context.keySpace)
+    return bucketForContext(ScheduleKeyKind.due, this.context.keySpace)
   }
 }
 

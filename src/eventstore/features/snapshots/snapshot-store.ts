@@ -1,6 +1,11 @@
 import type { StateServices } from '../../core/feature.js'
 import { CACHED_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
-import { aggregateBucket, contextBucket, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import {
+  bucketForAggregate,
+  bucketForContext,
+  decodeSortable,
+  encodeSortable
+} from '../../core/state/keys.js'
 
 /** The state store key kinds for aggregate snapshots. */
 export const SnapshotKeyKind = {
@@ -39,7 +44,7 @@ export class SnapshotStore {
 
   put(aggregateId: string, sequenceNumber: number, event: Buffer): void {
     const { keySpace, overlay } = this.context
-    const bucket = aggregateBucket(SnapshotKeyKind.snapshot, keySpace, aggregateId)
+    const bucket = bucketForAggregate(SnapshotKeyKind.snapshot, keySpace, aggregateId)
     overlay.put(bucket, encodeSortable(sequenceNumber), event)
     overlay.put(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'), PRESENT)
     this.count++
@@ -72,7 +77,7 @@ export class SnapshotStore {
   /** Returns an aggregate's snapshots in a range, newest first. */
   async range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
     if (this.count === 0 || range.to < range.from) return []
-    const bucket = aggregateBucket(SnapshotKeyKind.snapshot, this.context.keySpace, aggregateId)
+    const bucket = bucketForAggregate(SnapshotKeyKind.snapshot, this.context.keySpace, aggregateId)
     const items = await this.context.overlay.range(bucket, {
       gte: encodeSortable(range.from),
       lt: encodeSortable(Math.min(range.to, Number.MAX_SAFE_INTEGER - 1) + 1),
@@ -95,7 +100,7 @@ export class SnapshotStore {
   }
 
   #presenceBucket(): Buffer {
-    return contextBucket(SnapshotKeyKind.presence, this.context.keySpace)
+    return bucketForContext(SnapshotKeyKind.presence, this.context.keySpace)
   }
 
   #remember(aggregateId: string, present: boolean): void {

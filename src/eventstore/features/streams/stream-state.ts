@@ -2,7 +2,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
-import { contextBucket } from '../../core/state/keys.js'
+import { bucketForContext } from '../../core/state/keys.js'
 import { unknownStreamError } from './stream-errors.js'
 import {
   resetStream,
@@ -127,6 +127,6 @@ export class StreamState implements FeatureState<number | undefined> {
   }
 
   #bucket(key: keyof typeof StreamKeyKind): Buffer {
-    return contextBucket(StreamKeyKind[key], this.context.keySpace)
+    return bucketForContext(StreamKeyKind[key], this.context.keySpace)
   }
 }

@@ -1,5 +1,5 @@
 import type { StateServices } from '../../core/feature.js'
-import { contextBucket, decodeSortable, encodeSortable, writeKey } from '../../core/state/keys.js'
+import { bucketForContext, decodeSortable, encodeSortable, writeKey } from '../../core/state/keys.js'
 import type { Transformation } from './transformation.js'
 
 /** The state store key kind for transformations. The byte after the key space selects a `Section`. */
@@ -95,7 +95,7 @@ export class TransformationStore {
   }
 
   #bucket(section: number): Buffer {
-    const bucket = contextBucket(TransformationKeyKind.transformation, this.context.keySpace)
+    const bucket = bucketForContext(TransformationKeyKind.transformation, this.context.keySpace)
     return Buffer.concat([bucket, Buffer.of(section)])
   }
 }
