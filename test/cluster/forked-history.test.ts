@@ -164,7 +164,8 @@ t.test('a returning minority is not elected, even if it has compacted the diverg
   await expectFinding(t, nodes.node('b'), {
     title: /^The history of default has forked between a and [bc]$/,
     meaning: /The history on b and c has a quorum.*replicas on a have stopped,/,
-    remedy: /To keep the history on b and c: stop a, move its directories aside and keep them, start a with empty directories/
+    remedy:
+      /To keep the history on b and c: stop a, move its directories aside and keep them, start a with empty directories/
   })
   if (t.passing()) t.equal(await nodes.append(), 6)
 })

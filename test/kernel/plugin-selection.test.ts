@@ -180,11 +180,11 @@ t.test('a list with + or - prefixes modifies the default list', async t => {
     entries: [...DEFAULT_PLUGINS, './a.js', './b.js']
   })
   t.strictSame(readPluginList(['-rocksdb']), { entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb') })
-  t.throws(() => readPluginList(['-rockdb']), { message: /removes rockdb, which is not one of grpc/ })
+  t.throws(() => readPluginList(['-rockdb']), { message: /tries to remove rockdb, which is not one of grpc/ })
 })
 
 t.test('a list without prefixes causes a warning that names the omitted built-in plugins', async t => {
   const entries = [...DEFAULT_PLUGINS.filter(name => name !== 'tls'), './a.js']
-  t.match(readPluginList(entries), { entries, advice: 'add tls to it, or set myelin.plugins=+./a.js' })
+  t.match(readPluginList(entries), { entries, advice: 'add tls to the list, or set myelin.plugins=+./a.js' })
   t.equal(readPluginList(DEFAULT_PLUGINS).advice, undefined)
 })

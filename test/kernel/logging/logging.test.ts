@@ -252,9 +252,9 @@ t.test('the process keeps running when its output pipe is closed', async t => {
   const base = new URL('../../../src/kernel/', import.meta.url).href
   writeFileSync(
     program,
-    `import { settingsFrom } from ${JSON.stringify(`${base}config/index.js`)}
+    `import { createSettings } from ${JSON.stringify(`${base}config/index.js`)}
 import { createLogger } from ${JSON.stringify(`${base}logging/index.js`)}
-const control = createLogger(settingsFrom({}))
+const control = createLogger(createSettings({}))
 const timer = setInterval(() => {
   control.logger.info('still here')
   if (control.droppedRecords() === 0) return

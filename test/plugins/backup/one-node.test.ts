@@ -238,7 +238,7 @@ t.test('backups of one node', async t => {
       errors: /is not a valid name/
     })
     await writeManifest(fs, copy, { ...(await openBackup(fs, copy)).manifest, version: '999.0.0' })
-    t.match(await restore(copy), { exitCode: 1, errors: /Myelin 999.0.0 wrote/ })
+    t.match(await restore(copy), { exitCode: 1, errors: /was written by Myelin 999.0.0/ })
     t.same(readdirSync(join(root, 'restored')), [])
   })
 

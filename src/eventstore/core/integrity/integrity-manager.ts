@@ -25,7 +25,7 @@ import {
   acceptSegmentLoss,
   findRecoverableRanges,
   rebuildRetainedEvents,
-  requireNoKnownCopies
+  requireNoKnownSource
 } from './unverified-repair.js'
 
 export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
@@ -264,7 +264,7 @@ export class IntegrityManager {
       if (replica === undefined) return lost
       const directories = await this.#listDirectories(replica, directory)
       try {
-        await requireNoKnownCopies(replica, this.#withPeers(context, directories))
+        await requireNoKnownSource(replica, this.#withPeers(context, directories))
         for (const { segment } of replica.corrupt) {
           lost.push(...(await acceptSegmentLoss(replica, segment, this.#withPeers(context, directories))))
           await this.#forgetRepairedRange(replica, segment)

@@ -100,7 +100,7 @@ export async function findRecoverableRanges(
 }
 
 /** Throws AXONIQ-7000 if a member once found an intact copy of a corrupt event in a repair directory, and that copy is unavailable now. */
-export async function requireNoKnownCopies(replica: RepairableFiles, sources: RepairSources): Promise<void> {
+export async function requireNoKnownSource(replica: RepairableFiles, sources: RepairSources): Promise<void> {
   if (replica.corrupt.length === 0) return
   const recoverable = await sources.recoverableEvents()
   requireAllMembers(sources)
