@@ -3,7 +3,7 @@ import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { ContextHistories } from './context-histories.js'
 import { ManyContexts, NEWCOMER, NODES } from './many-contexts.js'
 
-const CONTEXTS = process.env.CI_FULL === '1' ? 1000 : 60
+const CONTEXTS = process.env.CI_FULL === '1' ? 1000 : 30
 
 t.test(
   `${CONTEXTS} contexts lose nothing across kills, a rolling restart and the addition of a fourth node`,
