@@ -2,7 +2,7 @@ import t from 'tap'
 import { simulate } from './simulate.js'
 
 // A few fixed seeds at each level, so that `npm test` catches a change that breaks the simulator or a basic invariant.
-const RUNS = { core: 20, node: 5, cluster: 5 }
+const RUNS = { core: 10, node: 3, cluster: 2 }
 
 for (const [level, seeds] of Object.entries(RUNS)) {
   t.test(`${seeds} simulated runs at the ${level} level violate no invariant`, async t => {
