@@ -38,8 +38,8 @@ export async function main(argv: readonly string[]): Promise<void> {
 }
 
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult> {
-  const { checkServerConfiguration: checkServer } = await import('./kernel/check-server.js')
-  return checkServer({ argv, ...processInputs(), ...(file !== undefined && { file }) })
+  const { checkServerConfiguration } = await import('./kernel/check-server.js')
+  return checkServerConfiguration({ argv, ...processInputs(), ...(file !== undefined && { file }) })
 }
 
 /** Prepares a kernel without console output, for commands that write to the data of a stopped node. */

@@ -48,7 +48,7 @@ const SearchQuery = Type.Object({
   querySnapshots: Type.Boolean({ description: 'Search snapshots instead of events', default: false })
 })
 
-/** Returns the search route. It reports search errors as events, because an `SegmentReadDeps` cannot read the body of an error response. */
+/** Returns the search route. It reports search errors as events, because an `EventSource` cannot read the body of an error response. */
 export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
   const running = new Map<string, AbortController>()
 

@@ -3,7 +3,7 @@ import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
-/** Creates a `AutoBalancedProcessors` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
+/** Creates an `AutoBalancedProcessors` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
 export function createBalancingPlan(cluster: Cluster, node: string): AutoBalancedProcessors {
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)

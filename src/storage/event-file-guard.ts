@@ -127,10 +127,10 @@ function protectFile(file: OpenFile): OpenFile {
 function assertJustified(operation: Operation, evidence: DeletionEvidence): void {
   assert(
     isDeletionJustified(evidence, operation),
-    `Refusing to ${operation.kind} ${operation.path}: the justification ${JSON.stringify(evidence)} does not cover this operation. Please report this bug`
+    `Refusing to ${operation.kind} ${operation.path}: the evidence ${JSON.stringify(evidence)} does not cover this operation. Please report this bug`
   )
 }
 
 function bypassMessage(action: string, path: string): string {
-  return `Refusing to ${action} the event file ${path} without a justification. Please report this bug`
+  return `Refusing to ${action} the event file ${path} without evidence. Please report this bug`
 }

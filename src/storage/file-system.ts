@@ -29,7 +29,7 @@ export interface FileSystem {
   freeBytes(path: string): Promise<number>
   /** Creates a hard link at the path `to`, which must not exist. A file system without hard links rejects the call or omits this method. */
   link?(from: string, to: string): Promise<void>
-  /** Resolves all symbolic links in a path, or returns undefined if the target is missing. Optional if there are no links. */
+  /** Resolves symbolic links, or returns undefined if the target is missing. A file system without symbolic links may omit it. */
   realPath?(path: string): Promise<string | undefined>
 }
 

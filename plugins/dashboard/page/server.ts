@@ -19,7 +19,7 @@ export async function sendMutation<Body>(method: string, path: string, json?: Bo
   return messageOf(await response.text())
 }
 
-/** Reads server-sent events. `SegmentReadDeps` is unsuitable: it hides why a request was rejected, and would restart a finished search. */
+/** Reads server-sent events. `EventSource` is unsuitable: it hides why a request was rejected, and would restart a finished search. */
 export async function* readServerEvents(
   path: string,
   signal: AbortSignal

@@ -163,7 +163,7 @@ function readCredentials(request: IncomingRequest, { clientOf }: AuthGuardOption
   }
 }
 
-/** Reads the access token from a header or a query parameter. A browser's `SegmentReadDeps` needs the latter: it cannot send headers. */
+/** Reads the access token from a header or a query parameter. A browser's `EventSource` needs the latter: it cannot send headers. */
 function accessToken(request: IncomingRequest): string | undefined {
   for (const name of TOKEN_HEADERS) {
     const value = request.headers[name]

@@ -16,7 +16,7 @@ import { type MembershipStep, nextStepKeepingMembers } from './next-step.js'
 export interface MembershipReconcilerOptions extends ClusterDeps {
   /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
   readonly lastCopyHolders: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
-  /** Returns a counter that increases while other members fetch the old events from the `needed` members. */
+  /** Returns a counter that increases while other members fetch the old events from the last-copy holders. */
   readonly oldEventsHeld: (context: ContextRecord) => number
   /** Reports to `_admin` that these `[context id, revision]` pairs have taken effect. */
   readonly report: (revisions: readonly (readonly [number, number])[]) => Promise<void>
@@ -106,7 +106,7 @@ export class MembershipReconciler {
 
   /** Takes the next step. Returns true if the actual members match the desired ones. */
   #advance(context: ContextRecord, status: GroupStatus, change: PendingChange): boolean {
-    const { step, needed: lastCopyHolders = [] } = this.#nextStep(context, status, change)
+    const { step, lastCopyHolders = [] } = this.#nextStep(context, status, change)
     if (step !== PREVIOUS_CHANGE) {
       change.waitsFor = step.kind === 'wait' ? step.for : undefined
       if (step.kind !== 'change') change.proposalFailure = undefined
@@ -129,7 +129,7 @@ export class MembershipReconciler {
     context: ContextRecord,
     status: GroupStatus,
     { sinceMs }: PendingChange
-  ): { step: MembershipStep; needed?: readonly Member[] } {
+  ): { step: MembershipStep; lastCopyHolders?: readonly Member[] } {
     const metadata = this.options.metadata()
     if (this.#changing.has(context.group)) return { step: PREVIOUS_CHANGE }
     // If the metadata does not know a member's id, the metadata is stale. Acting on it would remove recently added members, and a removed
@@ -139,7 +139,7 @@ export class MembershipReconciler {
     const lastCopyHolders = this.options.lastCopyHolders(context, status.membership.members)
     return {
       step: nextStepKeepingMembers(lastCopyHolders, metadata.membersOf(context), { sinceMs, ...status }),
-      needed: lastCopyHolders
+      lastCopyHolders
     }
   }
 

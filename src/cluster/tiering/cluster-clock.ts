@@ -135,7 +135,7 @@ export class ClusterClock {
     if (clocks !== '' && clocks !== this.#outliers)
       this.options.log.warn(
         { clocks },
-        'clock skew detected; correct the skewed clocks, which deletion by age is ignoring for now'
+        'clock skew detected; deletion by age ignores the skewed clocks until you correct them'
       )
     this.#outliers = clocks
   }

@@ -33,7 +33,7 @@ export class KeepaliveMonitor {
     private checkedMs: number
   ) {}
 
-  /** Returns `ping` if a keepalive PING is due, or an `ConnectionCloseReason` if the connection must be closed. Otherwise returns undefined. */
+  /** Returns `ping` if a keepalive PING is due, or a `ConnectionCloseReason` if the connection must be closed. Otherwise returns undefined. */
   check(nowMs: number): 'ping' | ConnectionCloseReason | undefined {
     const { prefaceTimeoutMs, keepAliveMs, keepAliveTimeoutMs } = this.options
     if (this.hasReceived && this.hasPreface) {

@@ -17,7 +17,7 @@ export interface ReusableFiles {
 }
 
 /**
- * *Returned files* are the verified event files of a preserved store whose node is rejoining the context. Their history matches the
+ * *Reusable files* are the verified event files of a preserved store whose node is rejoining the context. Their history matches the
  * leader's. The node starts with no data, like any new member, and its first state transfer reuses these files. The files are kept intact
  * until the transferred state is installed, because they may be the last copy of old events.
  */
@@ -28,7 +28,7 @@ export class ReusableSegments {
     this.#state = new PreservedState(location, REUSABLE_DIRECTORY)
   }
 
-  /** Atomically turns the preserved store into returned files. `moveEventFiles` must be called next. */
+  /** Atomically turns the preserved store into reusable files. `moveEventFiles` must be called next. */
   async begin(): Promise<void> {
     await this.release()
     await this.#rename(PRESERVED_DIRECTORY, REUSABLE_DIRECTORY)

@@ -89,7 +89,7 @@ export class ReplicaFiles {
     )
   }
 
-  /** Turns a member's returned files back into a preserved store if it has not received any data. Must run before its state is deleted. */
+  /** Turns a member's reusable files back into a preserved store if it has not received any data. Must run before its state is deleted. */
   async undoReuseOffer(definition: ContextDefinition): Promise<void> {
     if (this.options.checkpointer.isBeingRemoved(definition.group)) return
     await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)

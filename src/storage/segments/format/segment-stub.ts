@@ -30,7 +30,7 @@ export async function shrinkToStub(
 ): Promise<void> {
   assert(
     isDeletionJustified(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
-    'the justification must permit truncation before the file is overwritten'
+    'the evidence must permit truncation before the file is overwritten'
   )
   const file = await fs.open(path, 'write')
   try {
