@@ -30,6 +30,7 @@ export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
 export { findMtlsBypasses } from './config/security/exposures.js'
 export { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './config/security/tls-settings.js'
+export { BUCKET_BOUNDS_MS, DurationHistogram } from './duration-histogram.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'
@@ -45,7 +46,7 @@ export { LOG_LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
-export { counter, gauge, rateGauges, type Tags, timer } from './measurements.js'
+export { counter, gauge, histogram, rateGauges, type Tags, timer } from './measurements.js'
 export {
   type Health,
   HealthCheck,

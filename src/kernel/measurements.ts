@@ -1,3 +1,4 @@
+import type { DurationHistogram } from './duration-histogram.js'
 import type { DurationTimer } from './duration-timer.js'
 import type { Measurement } from './observability.js'
 import type { RateMeter } from './rate-meter.js'
@@ -34,6 +35,25 @@ export function timer(
     totalSeconds: totalMs / 1000,
     maxSeconds: durations.maxMs / 1000,
     durations: [durations]
+  }
+}
+
+/** Creates a histogram measurement, converting milliseconds to seconds. */
+export function histogram(
+  name: string,
+  description: string,
+  durations: DurationHistogram,
+  tags: Tags = {}
+): Measurement {
+  return {
+    name,
+    kind: 'histogram',
+    unit: 'seconds',
+    description,
+    tags,
+    value: durations.count,
+    totalSeconds: durations.totalMs / 1000,
+    buckets: durations.cumulativeCounts()
   }
 }
 

@@ -20,17 +20,19 @@ export const HealthCheck = token<HealthCheck>('kernel/HealthCheck@1')
 export interface Measurement {
   /** The dotted metric name, such as `axon.commands.active`. */
   readonly name: string
-  readonly kind: 'counter' | 'gauge' | 'timer'
+  readonly kind: 'counter' | 'gauge' | 'timer' | 'histogram'
   readonly description: string
   readonly unit?: 'seconds' | 'bytes' | 'files'
   readonly tags?: Readonly<Record<string, string>>
-  /** The current value of a gauge, the total of a counter, or the number of observations of a timer. */
+  /** The current value of a gauge, the total of a counter, or the number of observations of a timer or histogram. */
   readonly value: number
-  /** The sum of all durations. Timers only. */
+  /** The sum of all durations. Timers and histograms only. */
   readonly totalSeconds?: number
   readonly maxSeconds?: number
   /** The histograms from which percentiles are computed. Timers only. */
   readonly durations?: readonly DurationWindow[]
+  /** The cumulative count of each bucket of a `DurationHistogram`. Histograms only. */
+  readonly buckets?: readonly number[]
 }
 
 /** Supplies measurements when metrics are scraped. Hot paths only increment plain fields, which `measurements` then reports. */

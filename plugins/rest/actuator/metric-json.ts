@@ -47,14 +47,11 @@ function statistics(measurements: readonly Measurement[]): string {
   const sum = (read: (measurement: Measurement) => number | undefined) =>
     measurements.reduce((total, measurement) => total + (read(measurement) ?? 0), 0)
   const count = sum(({ value }) => value)
-  if (kind !== 'timer') return statistic(kind === 'counter' ? 'COUNT' : 'VALUE', count)
+  if (kind === 'counter' || kind === 'gauge') return statistic(kind === 'counter' ? 'COUNT' : 'VALUE', count)
   const maxSeconds = measurements.reduce((max, measurement) => Math.max(max, measurement.maxSeconds ?? 0), 0)
   const totalSeconds = sum(({ totalSeconds }) => totalSeconds)
-  return [
-    statistic('COUNT', count),
-    statistic('TOTAL_TIME', totalSeconds),
-    statistic('MAX', maxSeconds)
-  ].join(',')
+  const totals = `${statistic('COUNT', count)},${statistic('TOTAL_TIME', totalSeconds)}`
+  return kind === 'histogram' ? totals : `${totals},${statistic('MAX', maxSeconds)}`
 }
 
 function statistic(name: string, value: number): string {

@@ -1,4 +1,4 @@
-import { groupBy, type Measurement } from '../../../src/kernel/index.js'
+import { BUCKET_BOUNDS_MS, groupBy, type Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, percentilesSeconds, QUANTILES } from './percentiles.js'
 
 /**
@@ -11,6 +11,8 @@ export function* prometheusLines(measurements: readonly Measurement[]): Iterable
 
 function lines(name: string, family: readonly Measurement[]): string[] {
   const { kind, description } = family[0]!
+  if (kind === 'histogram')
+    return [head(name, kind, description), ...family.flatMap(one => buckets(name, one))]
   if (kind !== 'timer') {
     return [
       head(name, kind, description),
@@ -26,6 +28,17 @@ function lines(name: string, family: readonly Measurement[]): string[] {
     ]),
     head(`${name}_max`, 'gauge', `${description} (maximum)`),
     ...family.map(timer => sample(`${name}_max`, timer, timer.maxSeconds ?? 0))
+  ]
+}
+
+function buckets(name: string, histogram: Measurement): string[] {
+  const bucket = (le: number, count: number) =>
+    sample(`${name}_bucket`, { ...histogram, tags: { le: number(le), ...histogram.tags } }, count)
+  return [
+    ...(histogram.buckets ?? []).map((count, index) => bucket(BUCKET_BOUNDS_MS[index]! / 1000, count)),
+    bucket(Number.POSITIVE_INFINITY, histogram.value),
+    sample(`${name}_count`, histogram, histogram.value),
+    sample(`${name}_sum`, histogram, histogram.totalSeconds ?? 0)
   ]
 }
 
