@@ -5,17 +5,23 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { fromBinary, toBinary } from '@bufbuild/protobuf'
-import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
+import {
+  FileDescriptorProtoSchema,
+  FileDescriptorSetSchema,
+  FieldDescriptorProto_Label as Label,
+  FieldDescriptorProto_Type as Type
+} from '@bufbuild/protobuf/wkt'
 
 const run = promisify(execFile)
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const generated = 'src/wire/generated'
 
-/** Generates the codecs and descriptors in `src/wire/generated` from `proto/`. */
+/** Generates the codecs, descriptors and field tables in `src/wire/generated` from `proto/`. */
 export async function outputs() {
   const directory = await mkdtemp(join(tmpdir(), 'myelin-protos-'))
   try {
-    return [...(await codecs(directory)), await descriptors(directory)]
+    const files = await compile(directory)
+    return [...(await codecs(directory)), descriptors(files), fieldTables(files)]
   } finally {
     await rm(directory, { recursive: true })
   }
@@ -73,25 +79,27 @@ function applyPatches(source, path) {
   }, source)
 }
 
-/** Generates the descriptor of each proto file and the symbols that it defines, for gRPC reflection. */
-async function descriptors(directory) {
+async function compile(directory) {
   const image = join(directory, 'image.binpb')
   await buf('build', '-o', image, '--as-file-descriptor-set', '--exclude-source-info')
   const { file } = fromBinary(FileDescriptorSetSchema, await readFile(image))
-  const entries = file
-    .toSorted((left, right) => (left.name < right.name ? -1 : 1))
-    .map(proto => {
-      const base64 = Buffer.from(toBinary(FileDescriptorProtoSchema, proto)).toString('base64')
-      const fields = [
-        `    name: '${proto.name}'`,
-        `    dependencies: [${proto.dependency.map(name => `'${name}'`).join(', ')}]`,
-        `    symbols: [\n${symbolsOf(proto)
-          .map(name => `      '${name}'`)
-          .join(',\n')}\n    ]`,
-        `    base64:\n      '${base64}'`
-      ]
-      return `  {\n${fields.join(',\n')}\n  }`
-    })
+  return file.toSorted((left, right) => (left.name < right.name ? -1 : 1))
+}
+
+/** Generates the descriptor of each proto file and the symbols that it defines, for gRPC reflection. */
+function descriptors(files) {
+  const entries = files.map(proto => {
+    const base64 = Buffer.from(toBinary(FileDescriptorProtoSchema, proto)).toString('base64')
+    const fields = [
+      `    name: '${proto.name}'`,
+      `    dependencies: [${proto.dependency.map(name => `'${name}'`).join(', ')}]`,
+      `    symbols: [\n${symbolsOf(proto)
+        .map(name => `      '${name}'`)
+        .join(',\n')}\n    ]`,
+      `    base64:\n      '${base64}'`
+    ]
+    return `  {\n${fields.join(',\n')}\n  }`
+  })
   const content = [
     '// Generated from proto/ by scripts/generators/protos.mjs.',
     '',
@@ -127,6 +135,53 @@ function symbolsOf(file) {
   for (const message of file.messageType) visit(file.package, message)
   for (const enumeration of file.enumType) names.push(`${file.package}.${enumeration.name}`)
   return names
+}
+
+/** How each scalar type of the protocol is encoded. `src/wire/scan/validation.ts` has a rule for each of these names. */
+const SCALARS = new Map([
+  [Type.STRING, 'string'],
+  [Type.BYTES, 'bytes'],
+  [Type.BOOL, 'varint32'],
+  [Type.ENUM, 'varint32'],
+  [Type.INT32, 'varint32'],
+  [Type.INT64, 'varint64'],
+  [Type.SINT64, 'varint64'],
+  [Type.DOUBLE, 'fixed64'],
+  [Type.FLOAT, 'fixed32']
+])
+
+/** Generates the fields of each message of the Axon Server protocol, for `validateMessage`. */
+function fieldTables(files) {
+  const shortName = name => name.replace(/^\.(io\.axoniq\.axonserver\.grpc\.)?/, '')
+  const lines = []
+  const visit = (prefix, message) => {
+    const name = `${prefix}.${message.name}`
+    const fields = message.field.map(field => {
+      const isMessage = field.type === Type.MESSAGE
+      const isRepeated = field.label === Label.REPEATED
+      const type = isMessage ? shortName(field.typeName) : SCALARS.get(field.type)
+      if (type === undefined || (isRepeated && /^(varint|fixed)/.test(type)))
+        throw new Error(
+          `${name}.${field.name}: the validator has no rule for this type; see ${import.meta.url}`
+        )
+      const label = isRepeated ? ' repeated' : isMessage && message.options?.mapEntry ? ' required' : ''
+      return `${field.number} ${field.name} ${type}${label}`
+    })
+    lines.push(`  '${shortName(name)}': '${fields.join(', ')}'`)
+    for (const nested of message.nestedType) visit(name, nested)
+  }
+  for (const file of files.filter(({ name }) => !name.startsWith('grpc/')))
+    for (const message of file.messageType) visit(`.${file.package}`, message)
+  const content = [
+    '// Generated from proto/ by scripts/generators/protos.mjs.',
+    '',
+    '/** The fields of each message type, as `NUMBER NAME TYPE [repeated|required]`. Only the message in a map entry is required. */',
+    'export const messageFields = {',
+    lines.join(',\n'),
+    '}',
+    ''
+  ].join('\n')
+  return { path: `${generated}/fields.ts`, content }
 }
 
 function buf(...args) {

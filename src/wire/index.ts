@@ -96,6 +96,7 @@ export {
   readTypedMap,
   type TypedValue
 } from './scan/typed-values.js'
+export { messageSchema, validateMessage } from './scan/validation.js'
 export { writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
