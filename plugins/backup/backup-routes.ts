@@ -1,11 +1,12 @@
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import type { BackupAges } from './backup-ages.js'
 import type { BackupService } from './backup-service.js'
 import { BackupRequest, BackupStarted, BackupStatus } from './backup-status.js'
 
 const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
 /** Returns the routes behind `myelin backup create`. A backup can take hours, so POST only starts it and GET reports its progress. */
-export function backupRoutes(backups: BackupService): HttpRoute[] {
+export function backupRoutes(backups: BackupService, ages: BackupAges): HttpRoute[] {
   return [
     defineRoute({
       ...COMMON,
@@ -27,7 +28,7 @@ export function backupRoutes(backups: BackupService): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'GET',
-      summary: 'Get the running backup and the last backup of this node',
+      summary: 'Get the running and the last backup of this node, and the backup age of each context',
       responses: {
         200: {
           description:
@@ -35,7 +36,7 @@ export function backupRoutes(backups: BackupService): HttpRoute[] {
           schema: BackupStatus
         }
       },
-      handle: () => ({ json: backups.status })
+      handle: () => ({ json: { ...backups.status, contexts: ages.list() } })
     })
   ]
 }

@@ -40,7 +40,7 @@ export class BackupService {
 
   constructor(private readonly options: BackupServiceOptions) {}
 
-  get status(): BackupStatus {
+  get status(): Omit<BackupStatus, 'contexts'> {
     return { running: this.#running?.progress, last: this.#last, failed: this.#failed }
   }
 
@@ -131,8 +131,9 @@ export class BackupService {
       current,
       gaps,
       ...(lastCurrentAtMs !== undefined && { lastCurrentAtMs }),
-      contexts: manifest.contexts.map(({ name, checkpoint }) => ({
+      contexts: manifest.contexts.map(({ name, group, checkpoint }) => ({
         name,
+        group,
         lastToken: checkpoint.segments.nextToken - 1
       })),
       removed,

@@ -76,7 +76,13 @@ const BackupReport = Type.Object({
   lastCurrentAtMs: Type.Optional(
     Type.Int64({ description: '`takenAtMs` of the last current backup, possibly this one' })
   ),
-  contexts: Type.Array(Type.Object({ name: ContextName, lastToken: Type.Int64() })),
+  contexts: Type.Array(
+    Type.Object({
+      name: ContextName,
+      group: Type.Optional(Type.Int64({ description: "The id of the context's Raft group" })),
+      lastToken: Type.Int64()
+    })
+  ),
   removed: Type.Array(Directory, { description: 'Older backups that were removed' }),
   kept: Type.Array(RetainedBackup, {
     description: 'Older backups that were retained beyond the `keep` limit'
@@ -88,9 +94,23 @@ const BackupReport = Type.Object({
 /** The result of a completed backup. The node stores the latest report as JSON, so that it survives a restart. */
 export type BackupReport = Infer<typeof BackupReport>
 
+const ContextBackupAge = Type.Object({
+  name: ContextName,
+  takenAtMs: Type.Optional(
+    Type.Int64({
+      description: 'When the newest current backup of the context was taken. Absent if there is none.'
+    })
+  ),
+  ageSeconds: Type.Int64({ description: 'The age of that backup, or of the context if it has no backup' })
+})
+export type ContextBackupAge = Infer<typeof ContextBackupAge>
+
 export const BackupStatus = Type.Object({
   running: Type.Optional(BackupProgress),
   last: Type.Optional(BackupReport),
-  failed: Type.Optional(Type.Object({ folder: Directory, reason: Type.String() }))
+  failed: Type.Optional(Type.Object({ folder: Directory, reason: Type.String() })),
+  contexts: Type.Array(ContextBackupAge, {
+    description: 'When each context of the cluster, including `_admin`, was last backed up on any node'
+  })
 })
 export type BackupStatus = Infer<typeof BackupStatus>

@@ -1,31 +1,45 @@
 import { type Clock, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+import type { BackupAges } from './backup-ages.js'
 import type { BackupService } from './backup-service.js'
+import type { ContextBackupAge } from './backup-status.js'
 import { describeGaps } from './gaps.js'
 
+export interface BackupHealthOptions {
+  readonly clock: Clock
+  /** myelin.backup.age-max, or 0 if the age is not checked. */
+  readonly ageMsMax: number
+}
+
 /**
- * Returns the `backup` component of /actuator/health, which is WARN if the last backup failed or is not current. A node without any backup
- * is UP, because backups may be taken on another node.
+ * Returns the `backup` component of /actuator/health. It is WARN if this node's last backup failed or is not current, or if no node has
+ * backed up a context within the maximum age.
  */
-export function backupHealth(backups: BackupService, clock: Clock): HealthCheck {
+export function backupHealth(
+  backups: BackupService,
+  ages: BackupAges,
+  { clock, ageMsMax }: BackupHealthOptions
+): HealthCheck {
   return {
     name: 'backup',
     check: () => {
       const { last, running, failed } = backups.status
       const isStale = last?.current === false
+      const overdue = overdueContexts(ages.list(), ageMsMax)
       const details = {
         lastBackup: instant(last?.takenAtMs),
         ...(last && { ageSeconds: Math.floor((clock.now() - last.takenAtMs) / 1000), current: last.current }),
         ...(isStale && { gaps: describeGaps(last.gaps), lastCurrentBackup: instant(last.lastCurrentAtMs) }),
+        ...(overdue.length > 0 && { overdue: overdue.map(({ name }) => name) }),
         running: running !== undefined,
         ...(failed && { failure: failed.reason })
       }
-      return { status: failed !== undefined || isStale ? 'WARN' : 'UP', details }
+      return { status: failed !== undefined || isStale || overdue.length > 0 ? 'WARN' : 'UP', details }
     }
   }
 }
 
 /** Returns the `myelin.backup.*` gauges. */
-export function backupMetrics(backups: BackupService, clock: Clock): MetricsSource {
+export function backupMetrics(backups: BackupService, ages: BackupAges): MetricsSource {
   return {
     *measurements() {
       const { last, running, failed } = backups.status
@@ -41,17 +55,25 @@ export function backupMetrics(backups: BackupService, clock: Clock): MetricsSour
         'Number of older backups that were not pruned because they hold data that no other backup has',
         last?.kept.length ?? 0
       )
-      // A stale backup must not reset the age, or it would silence alerts on this metric.
-      if (last?.lastCurrentAtMs !== undefined)
-        yield gauge(
-          'myelin.backup.age',
-          'Age of the last current backup of this node',
-          (clock.now() - last.lastCurrentAtMs) / 1000,
-          {},
-          'seconds'
-        )
+      yield gauge(
+        'myelin.backup.age',
+        'Time since every context last had a current backup, on any node. A context without a backup counts from its creation.',
+        ages.list().reduce((oldest, { ageSeconds }) => Math.max(oldest, ageSeconds), 0),
+        {},
+        'seconds'
+      )
     }
   }
+}
+
+/** A cluster without any backup is overdue at once. Otherwise, a new context has until the maximum age to get its first backup. */
+function overdueContexts(
+  contexts: readonly ContextBackupAge[],
+  ageMsMax: number
+): readonly ContextBackupAge[] {
+  if (ageMsMax === 0) return []
+  if (contexts.every(({ takenAtMs }) => takenAtMs === undefined)) return contexts
+  return contexts.filter(({ ageSeconds }) => ageSeconds * 1000 > ageMsMax)
 }
 
 function instant(atMs: number | undefined): string {

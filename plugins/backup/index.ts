@@ -3,8 +3,10 @@ import { performance } from 'node:perf_hooks'
 import { ADMIN_CONTEXT, Administration } from '../../src/cluster/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import { Clock, definePlugin, HealthCheck, MetricsSource, token } from '../../src/kernel/index.js'
+import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { FileSystem } from '../../src/storage/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
+import { BackupAges } from './backup-ages.js'
 import { backupRoutes } from './backup-routes.js'
 import { BackupService } from './backup-service.js'
 import { backupHealth, backupMetrics } from './health.js'
@@ -13,15 +15,16 @@ import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
 const BackupsToken = token<BackupService>('backup/Backups@1')
+const AgesToken = token<BackupAges>('backup/Ages@1')
 
 /** Creates backups of the running node. The subcommands of `myelin backup` are in `commands/`. */
 export default definePlugin({
   name: 'backup',
   version: '1.0.0',
   kernel: '*',
-  provides: [BackupsToken],
-  requires: [Administration, EventStoreToken, Sequencer, FileSystem, Clock],
-  extends: [HttpRoutes, HealthCheck, MetricsSource],
+  provides: [BackupsToken, AgesToken],
+  requires: [Administration, EventStoreToken, Sequencer, NodeCalls, FileSystem, Clock],
+  extends: [NodeService, HttpRoutes, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
     const directories = nodeDirectories(settings)
     // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
@@ -47,6 +50,20 @@ export default definePlugin({
           log
         })
     )
+    services.bind(
+      AgesToken,
+      bound =>
+        new BackupAges({
+          administration: bound.get(Administration),
+          lastBackup: () => bound.get(BackupsToken).status.last,
+          file: directories.backupTimesFile,
+          calls: bound.get(NodeCalls),
+          fs: bound.get(FileSystem),
+          clock: bound.get(Clock),
+          log
+        })
+    )
+    services.add(NodeService, bound => bound.get(AgesToken))
     services.add(HttpRoutes, bound => {
       const backups = bound.get(BackupsToken)
       const forScripts = new BackupScriptSessions({
@@ -56,13 +73,24 @@ export default definePlugin({
         fs: bound.get(FileSystem),
         clock: bound.get(Clock)
       })
-      return { routes: [...backupRoutes(backups), ...backupScriptRoutes(forScripts)] }
+      return { routes: [...backupRoutes(backups, bound.get(AgesToken)), ...backupScriptRoutes(forScripts)] }
     })
-    services.add(HealthCheck, bound => backupHealth(bound.get(BackupsToken), bound.get(Clock)))
-    services.add(MetricsSource, bound => backupMetrics(bound.get(BackupsToken), bound.get(Clock)))
+    services.add(HealthCheck, bound =>
+      backupHealth(bound.get(BackupsToken), bound.get(AgesToken), {
+        clock: bound.get(Clock),
+        ageMsMax: settings.number('myelin.backup.age-max')
+      })
+    )
+    services.add(MetricsSource, bound => backupMetrics(bound.get(BackupsToken), bound.get(AgesToken)))
   },
-  start: ({ services }) => services.get(BackupsToken).open(),
-  stop: ({ services }) => services.get(BackupsToken).stop()
+  start: async ({ services }) => {
+    await services.get(BackupsToken).open()
+    await services.get(AgesToken).open()
+  },
+  stop: async ({ services }) => {
+    await services.get(BackupsToken).stop()
+    await services.get(AgesToken).stop()
+  }
 })
 
 /**

@@ -9,6 +9,8 @@ export interface NodeDirectories {
   readonly journal: string
   /** Holds the report of the last backup across restarts. */
   readonly lastBackupFile: string
+  /** Holds the time of each context's last backup on any node. */
+  readonly backupTimesFile: string
   /** Marker file that exists while a restore is in progress. */
   readonly restoringFile: string
 }
@@ -21,6 +23,7 @@ export function nodeDirectories(settings: Settings): NodeDirectories {
     journal: resolveJournalDirectory(settings),
     // These names cannot collide with a context directory, because context names start with a letter.
     lastBackupFile: join(control, '_last-backup.json'),
+    backupTimesFile: join(control, '_backup-times.json'),
     restoringFile: join(control, '_restoring')
   }
 }

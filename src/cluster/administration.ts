@@ -95,6 +95,8 @@ export interface Administration {
   nodes(): readonly NodeInfo[]
   groups(): readonly GroupInfo[]
   contexts(): readonly ContextDescription[]
+  /** Returns the Raft group id of every context in the cluster, including `_admin`, by name. An id is never reused. */
+  groupIds(): ReadonlyMap<string, number>
   /** Returns the status of every replica on this node. */
   replicas(): readonly ReplicaStatus[]
   /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */

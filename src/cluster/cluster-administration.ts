@@ -207,6 +207,12 @@ export class ClusterAdministration implements Administration {
     })
   }
 
+  groupIds(): Map<string, number> {
+    const { metadata } = this.options.cluster.admin
+    const contexts = metadata.initialised ? [metadata.admin, ...metadata.contexts] : []
+    return new Map(contexts.map(({ name, group }) => [name, group]))
+  }
+
   replicas(): ReplicaStatus[] {
     return this.options.cluster.replicas.list()
   }

@@ -218,6 +218,10 @@ export class MemoryAdministration implements Administration {
     })
   }
 
+  groupIds(): ReadonlyMap<string, number> {
+    return new Map(this.contexts().map(({ context }, id) => [context, id]))
+  }
+
   /** Reports every node as fully caught up, unless `follow` has set a lag. */
   replicas(): readonly ReplicaStatus[] {
     return this.contexts()

@@ -1,3 +1,5 @@
+import type { Test } from 'tap'
+import { BackupAges } from '../../../plugins/backup/backup-ages.js'
 import type { RestoreOptions } from '../../../plugins/backup/backup-file-restorer.js'
 import { BackupService } from '../../../plugins/backup/backup-service.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
@@ -8,6 +10,7 @@ import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import type { FileSystem } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk, type MemoryNode } from '../../cluster/memory/memory-node.js'
+import type { MemoryNodes } from '../../cluster/memory/memory-nodes.js'
 import { mounted } from '../../support/mounted-file-system.js'
 
 const LOCATION = '/backups'
@@ -16,6 +19,7 @@ const DIRECTORIES: NodeDirectories = {
   state: '/state',
   journal: '/log',
   lastBackupFile: `${LOCATION}/_last-backup.json`,
+  backupTimesFile: '/events/_backup-times.json',
   restoringFile: '/control/_restoring'
 }
 /** Advances on every reading, so that no two backups have the same timestamp. */
@@ -89,6 +93,34 @@ export class BackupVolume {
   mountedOn(disk: MemoryDisk): FileSystem {
     return mounted(disk.fs.attach(), LOCATION, this.fs.attach())
   }
+}
+
+/** Starts tracking the backup ages on a node, as the plugin does. `backups` is absent if the node takes none. */
+export async function trackAges(
+  t: Test,
+  nodes: MemoryNodes,
+  name: string,
+  backups?: BackupService
+): Promise<BackupAges> {
+  const node = nodes.node(name)
+  const ages = new BackupAges({
+    administration: node.administration,
+    lastBackup: () => backups?.status.last,
+    file: DIRECTORIES.backupTimesFile,
+    calls: nodes.links.callsOf(name),
+    fs: node.disk.fs.attach(),
+    clock: { ...nodes.clocks.of(name), now: clock.now },
+    log: silentLogger
+  })
+  nodes.links.serve(name, ages.methods)
+  await ages.open()
+  t.teardown(() => ages.stop())
+  return ages
+}
+
+/** Moves the wall clock that dates backups. */
+export function passBackupTime(ms: number): void {
+  nowMs += ms
 }
 
 /** Returns each gap as `context cause`, sorted. */

@@ -10,8 +10,9 @@ import { systemClock } from '../../../src/kernel/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { checkpointed, createNodes, until } from '../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
-import { BackupVolume, gapsIn } from './memory-backups.js'
+import { BackupVolume, gapsIn, passBackupTime, trackAges } from './memory-backups.js'
 
+const NO_MAXIMUM = { clock: systemClock, ageMsMax: 0 }
 const FIRST = '/events/orders/00000000000000000000.events'
 
 for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
@@ -27,6 +28,10 @@ for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
       await tiered.fill(5)
       t.match(await volume.create(nodes.node('x'), '1'), { current: true, contexts: [{ lastToken: 4 }] })
       t.match(await verifyCommand('/backups/1', volume.fs), { exitCode: 0 })
+      const before = await trackAges(t, nodes, 'x', await volume.backupsOf(nodes.node('x')))
+      before.list()
+      await before.stop()
+      passBackupTime(60_000)
 
       nodes.network.isolate('x')
       await tiered.fill(8)
@@ -39,12 +44,12 @@ for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
       })
 
       const backups = await volume.backupsOf(nodes.node('x'))
-      t.match(await backupHealth(backups, systemClock).check(), {
+      const ages = await trackAges(t, nodes, 'x', backups)
+      t.match(await backupHealth(backups, ages, NO_MAXIMUM).check(), {
         status: 'WARN',
         details: { current: false }
       })
-      const lastCurrentAtMs = (await openBackup(volume.fs, '/backups/1')).manifest.takenAtMs
-      const metrics = backupMetrics(backups, { ...systemClock, now: () => lastCurrentAtMs + 60_000 })
+      const metrics = backupMetrics(backups, ages)
       const values = Object.fromEntries([...metrics.measurements()].map(({ name, ...rest }) => [name, rest]))
       t.match(values, { 'myelin.backup.stale': { value: 1 }, 'myelin.backup.age': { value: 60 } })
 
@@ -57,7 +62,7 @@ for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
         current: true,
         contexts: [{ lastToken: 7 }]
       })
-      t.match(await backupHealth(backups, systemClock).check(), { status: 'UP' })
+      t.match(await backupHealth(backups, ages, NO_MAXIMUM).check(), { status: 'UP' })
     }
   )
 
@@ -195,10 +200,19 @@ t.test('derives the gaps of manifests and reports from earlier versions from the
     await writeManifest(volume.fs, '/backups/1', { ...manifest, warnings })
     t.match(await verifyCommand('/backups/1', volume.fs), { exitCode, text })
     await t.resolves(volume.restore('1', 'new'))
-    await replaceFile(volume.fs, '/backups/_last-backup.json', JSON.stringify({ ...report, warnings }))
+    await replaceFile(
+      volume.fs,
+      '/backups/_last-backup.json',
+      JSON.stringify({ ...report, contexts: [{ name: CONTEXT, lastToken: 2 }], warnings })
+    )
     const backups = await volume.backupsOf(tiered.nodes.node('a'))
-    t.match(await backupHealth(backups, systemClock).check(), { status })
-    t.equal([...backupMetrics(backups, systemClock).measurements()].length, status === 'UP' ? 5 : 4)
+    const ages = await trackAges(t, tiered.nodes, 'a', backups)
+    t.match(await backupHealth(backups, ages, NO_MAXIMUM).check(), { status })
+    const takenAtMs = status === 'UP' ? report.takenAtMs : undefined
+    t.same(
+      ages.list().map(age => age.takenAtMs),
+      [takenAtMs, takenAtMs]
+    )
   }
 })
 

@@ -318,6 +318,12 @@ export const MYELIN_PROPERTIES = [
         min: 0
       }
     ),
+    duration(
+      '.backup.age-max',
+      '0',
+      'Maximum age of the newest backup of each context, on any node, for example `26h`. The `backup` health component is `WARN` if a backup is older, or if there has never been one. `0` disables the check.',
+      { min: 0, unit: 'h' }
+    ),
     int(
       '.backup.time-percent',
       4,

@@ -16,6 +16,7 @@ export const NODE_DIRECTORIES: NodeDirectories = {
   state: STATE_DIRECTORY,
   journal: JOURNAL_DIRECTORY,
   lastBackupFile: '/_last-backup.json',
+  backupTimesFile: '/_backup-times.json',
   restoringFile: '/_restoring'
 }
 
