@@ -7,15 +7,10 @@ export type { CliCommand } from './cli/cli-command.js'
 export { Clock, type Timer } from './kernel/clock.js'
 export type { PropertyType } from './kernel/config/property.js'
 export { Fatal } from './kernel/fatal.js'
+export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './kernel/health.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
-export {
-  type Health,
-  HealthCheck,
-  type HealthStatus,
-  type Measurement,
-  MetricsSource
-} from './kernel/observability.js'
+export { type Measurement, MetricsSource } from './kernel/observability.js'
 export {
   type CheckContext,
   definePlugin,

@@ -43,11 +43,14 @@ export class HealthLog {
       ({ severity, since }) => this.clock.now() - since >= LOG_DELAY_MS[severity]
     )
     this.#logLeaderChanges(this.administration.contexts())
-    this.#logRecoveries(new Set(findings.filter(isBroken).flatMap(({ contexts }) => contexts)))
-    for (const finding of persistent.filter(isBroken)) this.#logBroken(finding)
-    const degraded = persistent.filter(finding => !isBroken(finding))
-    for (const finding of degraded) if (!this.#degraded.has(keyOf(finding))) this.#logFinding('warn', finding)
-    this.#degraded = new Set(degraded.map(keyOf))
+    this.#logRecoveries(new Set(findings.filter(isOutage).flatMap(({ contexts }) => contexts)))
+    for (const finding of persistent.filter(isOutage)) this.#logBroken(finding)
+    const degraded = persistent.filter(finding => !isOutage(finding))
+    const added = new Map(degraded.map(finding => [keyOf(finding), finding]))
+    for (const [key, finding] of added)
+      if (!this.#degraded.has(key))
+        this.#logFinding(finding.severity === 'broken' ? 'error' : 'warn', finding)
+    this.#degraded = new Set(added.keys())
   }
 
   #logBroken(finding: Finding): void {
@@ -94,12 +97,13 @@ export class HealthLog {
   }
 }
 
-function isBroken({ severity }: Finding): boolean {
-  return severity === 'broken'
+function isOutage({ severity, component }: Finding): boolean {
+  return severity === 'broken' && component === undefined
 }
 
-function keyOf({ kind, nodes }: Finding): string {
-  return JSON.stringify([kind, nodes])
+/** The title is not part of the key, because a client could then add log lines by varying the names that it sends. */
+function keyOf({ kind, severity, nodes, component, contexts }: Finding): string {
+  return JSON.stringify([kind, severity, nodes, component && [component, contexts]])
 }
 
 const NAMES_MAX = 10

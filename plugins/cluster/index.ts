@@ -6,12 +6,14 @@ import {
   Cluster,
   ClusterAccess,
   ClusterAdministration,
+  ComponentMonitor,
   createBalancingPlan,
   createMessagingPeers,
   FormationStatus,
   MarkerFiles,
   type NodeDescription,
-  RecoveryFile
+  RecoveryFile,
+  scheduleContextScan
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
@@ -20,6 +22,7 @@ import {
   definePlugin,
   Fatal,
   HealthCheck,
+  KernelInfo,
   Logger,
   lookupAddresses,
   MetricsSource,
@@ -52,17 +55,28 @@ import { recoveryRoutes } from './routes/recovery-routes.js'
 import { scrubRoutes } from './routes/scrub-routes.js'
 import { type StatusSources, statusRoute, statusService } from './routes/status-route.js'
 import { scrubMetrics } from './scrub-metrics.js'
-import { configurationFindings, warnOnEvenPrimaries, warnOnOpenFileLimit } from './warnings.js'
+import { statusMetrics } from './status-metrics.js'
+import { configurationHealth, warnOnEvenPrimaries, warnOnOpenFileLimit } from './warnings.js'
 
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
+const MonitorToken = token<ComponentMonitor>('cluster/ComponentMonitor@1')
+const HEALTH_POLL_MS = 1000
 
 /** Runs this node as a cluster member. Manages its contexts and peer connections, and serves the administration API. */
 export default definePlugin({
   name: 'cluster',
   version: '1.0.0',
   kernel: '*',
-  provides: [ClusterToken, FormationStatus, Administration, AccessAdministration, ContextGate, RouteResolver],
+  provides: [
+    ClusterToken,
+    MonitorToken,
+    FormationStatus,
+    Administration,
+    AccessAdministration,
+    ContextGate,
+    RouteResolver
+  ],
   requires: [
     EventStoreToken,
     Sequencer,
@@ -73,25 +87,19 @@ export default definePlugin({
     MessagingToken,
     NodeCalls,
     PeerConnectivity,
+    KernelInfo,
     Logger,
     Clock
   ],
   extends: [NodeService, GrpcService, HttpRoutes, HealthCheck, MetricsSource],
   startDeadlineMs: 10 * 60_000,
   register: ({ services, settings }) => {
+    services.bind(MonitorToken, createMonitor)
     services.bind(ClusterToken, bound => makeCluster(bound, settings))
     services.bind(
       Administration,
       bound =>
-        new ClusterAdministration({
-          cluster: bound.get(ClusterToken),
-          wait: bound.get(FormationStatus),
-          warnings: configurationFindings(settings, bound.get(Clock).now()),
-          http: {
-            scheme: findTlsEnablingProperty(settings, 'http') === undefined ? 'http' : 'https',
-            contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
-          }
-        })
+        new ClusterAdministration({ cluster: bound.get(ClusterToken), wait: bound.get(FormationStatus) })
     )
     services.bind(
       AccessAdministration,
@@ -114,7 +122,9 @@ export default definePlugin({
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
     services.bind(FormationStatus, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(FormationStatus)))
+    services.add(HealthCheck, () => configurationHealth(settings))
     services.add(MetricsSource, bound => clusterMetrics(bound.get(Administration)))
+    services.add(MetricsSource, bound => statusMetrics(bound.get(Administration)))
   },
   start: async ({ services, settings, log }) => {
     const cluster = services.get(ClusterToken)
@@ -137,14 +147,30 @@ export default definePlugin({
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: services.get(FormationStatus)
     })
-    return healthLog
+    const healthPoll = scheduleContextScan(
+      services.get(Clock),
+      HEALTH_POLL_MS,
+      () => cluster.admin.metadata.contexts.length,
+      () => void services.get(MonitorToken).refresh()
+    )
+    return { healthLog, healthPoll }
   },
-  stop: async ({ services }, healthLog) => {
+  stop: async ({ services }, { healthLog, healthPoll }) => {
+    healthPoll.cancel()
     healthLog.stop()
     services.get(ClusterToken).stop()
     await services.get(EventStoreToken).close()
   }
 })
+
+/** The checks run only while all plugins do. This plugin cannot declare `collects`, because most contributors start after it. */
+function createMonitor(services: Services): ComponentMonitor {
+  const info = services.get(KernelInfo)
+  return new ComponentMonitor(
+    () => (info.phase === 'ready' ? services.all(HealthCheck) : []),
+    services.get(Clock)
+  )
+}
 
 function makeCluster(services: Services, settings: Settings): Cluster {
   return new Cluster({
@@ -159,6 +185,11 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster' }),
     randomId: randomUUID,
     resolve: lookupAddresses,
+    problems: () => services.get(MonitorToken).problems,
+    http: {
+      scheme: findTlsEnablingProperty(settings, 'http') === undefined ? 'http' : 'https',
+      contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
+    },
     waitForLeaderMs: waitForLeaderMs(settings),
     retentionMs: defaultRetentionMs(settings),
     secondaryTimeoutMs: settings.number('myelin.event.secondary-timeout'),
@@ -184,6 +215,7 @@ function httpRoutes(services: Services, settings: Settings): HttpRoute[] {
   return [
     ...nodeRoutes({
       administration,
+      refreshHealth: services.get(MonitorToken).refresh,
       self: () => ({ ...node, httpPort: services.find(HttpEndpoint)?.port ?? node.httpPort }),
       authentication: settings.boolean(`${PREFIX}.accesscontrol.enabled`),
       ssl: settings.boolean(`${PREFIX}.ssl.enabled`),

@@ -8,6 +8,7 @@ import type { HealthCheck } from '../../src/kernel/index.js'
 export function raftHealth(administration: Administration): HealthCheck {
   return {
     name: 'raft',
+    isSummary: true,
     check: () => {
       const groups = administration.groups()
       const contexts = administration.contexts()
@@ -22,7 +23,9 @@ export function raftHealth(administration: Administration): HealthCheck {
         }
       }
       const isDown = contexts.length > 0 && contexts.every(({ leader }) => leader === null)
-      const isHealthy = administration.health().findings.every(finding => finding.contexts.length === 0)
+      const isHealthy = administration
+        .health()
+        .findings.every(({ component, contexts }) => component !== undefined || contexts.length === 0)
       return { status: isDown ? 'DOWN' : isHealthy ? 'UP' : 'WARN', details }
     }
   }

@@ -1,6 +1,12 @@
-import { hostname } from 'node:os'
-import { ADMIN_CONTEXT, type Administration, type Finding } from '../../src/cluster/index.js'
-import { findMtlsBypasses, type Logger, nodeIdentity, type Settings } from '../../src/kernel/index.js'
+import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
+import {
+  findMtlsBypasses,
+  type HealthCheck,
+  healthOf,
+  type Logger,
+  type Problem,
+  type Settings
+} from '../../src/kernel/index.js'
 import { fileDescriptorLimit, maxOpenContexts } from '../../src/wire/index.js'
 import { abbreviateNames } from './health-log.js'
 
@@ -53,14 +59,10 @@ export function warnOnOpenFileLimit(
   check()
 }
 
-/** Returns a health finding for each insecure setting. `myelin status`, the health endpoint and the dashboard show these findings. */
-export function configurationFindings(settings: Settings, startedMs: number): Finding[] {
-  return findMtlsBypasses(settings).map(exposure => ({
-    ...exposure,
-    kind: 'insecureConfiguration',
-    severity: 'degraded',
-    contexts: [],
-    nodes: [nodeIdentity(settings, hostname()).name],
-    since: startedMs
-  }))
+/** Creates the `configuration` component of /actuator/health, which is WARN if a setting lets callers bypass a security feature. */
+export function configurationHealth(settings: Settings): HealthCheck {
+  const problems = findMtlsBypasses(settings).map(
+    (exposure): Problem => ({ ...exposure, kind: 'insecureConfiguration', severity: 'degraded' })
+  )
+  return { name: 'configuration', check: () => healthOf(problems) }
 }

@@ -1,4 +1,5 @@
 import { token } from '../kernel/index.js'
+import type { ReplicaCount } from './health/corruption.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
 import type { JoinOptions } from './membership/joiner.js'
@@ -101,6 +102,8 @@ export interface Administration {
   replicas(): readonly ReplicaStatus[]
   /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */
   health(isVisible?: (context: string) => boolean): HealthReport
+  /** Returns the number of intact and of desired replicas of each context. */
+  replicaCounts(): ReplicaCount[]
   /** Calls `listener` whenever nodes, groups or contexts may have changed. It is not called when a context merely changes leader. */
   onChange(listener: () => void): void
 

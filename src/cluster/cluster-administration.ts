@@ -9,8 +9,9 @@ import type {
   RemovalOptions
 } from './administration.js'
 import type { Cluster } from './cluster.js'
+import { countReplicas, type ReplicaCount } from './health/corruption.js'
 import { HealthEvaluator } from './health/evaluator.js'
-import type { ClusterObservation, HttpEndpoint } from './health/observation.js'
+import type { ClusterObservation } from './health/observation.js'
 import { observeCluster } from './health/observe-cluster.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
@@ -31,10 +32,6 @@ import {
 export interface ClusterAdministrationOptions {
   readonly cluster: Cluster
   readonly wait?: Readonly<FormationStatus>
-  /** Warnings about this node's configuration, which are included in every health report. */
-  readonly warnings?: HealthReport['findings']
-  /** The URL scheme and context path to use in the commands that health remedies suggest. Defaults to plain HTTP. */
-  readonly http?: HttpEndpoint
 }
 
 /** Implements `Administration` on top of a `Cluster`, for the gRPC, HTTP and dashboard front ends. */
@@ -218,9 +215,11 @@ export class ClusterAdministration implements Administration {
   }
 
   health(isVisible?: (context: string) => boolean): HealthReport {
-    const { severity, findings } = this.#health.evaluate(this.#facts(), this.#now(), isVisible)
-    const all = [...findings, ...(this.options.warnings ?? [])]
-    return { severity: severity === 'works' && all.length > 0 ? 'degraded' : severity, findings: all }
+    return this.#health.evaluate(this.#facts(), this.#now(), isVisible)
+  }
+
+  replicaCounts(): ReplicaCount[] {
+    return this.#facts().contexts.map(countReplicas)
   }
 
   onChange(listener: () => void): void {
@@ -238,12 +237,12 @@ export class ClusterAdministration implements Administration {
   }
 
   #facts(): ClusterObservation {
-    const { cluster, wait, http } = this.options
+    const { cluster, wait } = this.options
     return observeCluster({
       node: cluster.record?.name ?? this.node,
       notJoined: wait?.reason ?? cluster.rejoiner.reason,
       split: cluster.split,
-      http,
+      http: cluster.options.http,
       nodes: this.nodes(),
       contexts: this.#shownContexts(),
       metadata: cluster.admin.metadata,

@@ -2,6 +2,7 @@ import type { NodeCalls } from '../peers/index.js'
 import type { RecoveryFile } from './membership/recovery-file.js'
 import type { NodeServices } from './metadata/cluster-deps.js'
 import type { FieldVersions } from './metadata/schema.js'
+import type { HttpEndpoint, ProblemReport } from './rpc/protocol.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
 
 export interface ClusterOptions
@@ -18,4 +19,8 @@ export interface ClusterOptions
   readonly recoveryFile?: RecoveryFile | undefined
   /** The id of a cluster that has permanently lost its quorum. If set, this node recovers the cluster and becomes its only member. */
   readonly continueAlone?: string | undefined
+  /** Returns the problems of this node's health components, which it reports to the other nodes. */
+  readonly problems?: () => readonly ProblemReport[]
+  /** For the commands in remedies. Defaults to plain HTTP. */
+  readonly http?: HttpEndpoint
 }

@@ -10,6 +10,7 @@ export {
 export { createBalancingPlan } from './balancing-plan.js'
 export { Cluster } from './cluster.js'
 export { ClusterAdministration } from './cluster-administration.js'
+export { ComponentMonitor } from './health/component-monitor.js'
 export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor.js'
 export type { Finding, HealthReport } from './health/report.js'
 export { autocluster, FormationStatus } from './membership/autocluster.js'

@@ -34,8 +34,10 @@ export { BUCKET_BOUNDS_MS, DurationHistogram } from './duration-histogram.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'
+export { CLUSTER_FINDING_KINDS, type FindingKind, PROBLEM_KINDS } from './finding-kinds.js'
 export { formatList } from './format-list.js'
 export { groupBy } from './group-by.js'
+export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './health.js'
 export type { Kernel, KernelOptions } from './kernel.js'
 export { reasonOf } from './kernel-error.js'
 export { KERNEL_ERRORS } from './kernel-error-table.js'
@@ -48,9 +50,6 @@ export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
 export { counter, gauge, histogram, rateGauges, type Tags, timer } from './measurements.js'
 export {
-  type Health,
-  HealthCheck,
-  type HealthStatus,
   type Measurement,
   MetricsSource
 } from './observability.js'

@@ -1,21 +1,6 @@
 import type { DurationWindow } from './duration-window.js'
 import { token } from './token.js'
 
-export type HealthStatus = 'UP' | 'WARN' | 'DOWN' | 'OUT_OF_SERVICE' | 'UNKNOWN'
-
-/** One component of `/actuator/health`. */
-export interface HealthCheck {
-  readonly name: string
-  check(): Health | Promise<Health>
-}
-
-export interface Health {
-  readonly status: HealthStatus
-  readonly details?: Readonly<Record<string, unknown>>
-}
-
-export const HealthCheck = token<HealthCheck>('kernel/HealthCheck@1')
-
 /** The current value of one metric with one set of tags. */
 export interface Measurement {
   /** The dotted metric name, such as `axon.commands.active`. */

@@ -9,6 +9,8 @@ export interface NodeRoutesOptions {
   readonly administration: Administration
   /** The addresses of this node, with the ports that are actually bound. */
   readonly self: () => NodeAddresses
+  /** Runs this node's health checks. */
+  readonly refreshHealth: () => Promise<void>
   readonly authentication: boolean
   readonly ssl: boolean
   readonly developmentMode: boolean
@@ -29,6 +31,7 @@ const HealthReportJson = Type.Object({
     Type.Object({
       kind: Type.String({ examples: ['nodeSilent'] }),
       severity: Severity,
+      component: Type.Optional(Type.String({ description: 'The health component that reports the problem' })),
       contexts: Type.Array(ContextName),
       nodes: Type.Array(NodeName),
       since: EpochMs,
@@ -97,7 +100,10 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
       group: 'Cluster',
       summary: 'Get the health report of the cluster',
       responses: { 200: { description: 'The findings, most severe first', schema: HealthReportJson } },
-      handle: ({ rights }) => ({ json: administration.health(context => rights.may(context)) })
+      async handle({ rights }) {
+        await options.refreshHealth()
+        return { json: administration.health(context => rights.may(context)) }
+      }
     }),
     defineRoute({
       ...READ,

@@ -102,7 +102,8 @@ function shared(check: HealthCheck): HealthCheck {
 /** Runs a check. If the check throws, its component is reported as DOWN and the request does not fail. */
 async function runCheck(check: HealthCheck): Promise<Health> {
   try {
-    return await check.check()
+    const { status, details } = await check.check()
+    return { status, ...(details && { details }) }
   } catch (error) {
     return { status: 'DOWN', details: { error: reasonOf(error) } }
   }

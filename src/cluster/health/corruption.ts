@@ -1,8 +1,9 @@
 import { formatRanges, mergeRanges, subtractRanges } from '../../eventstore/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
+import { nodeUrl } from './commands.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
-import { type FindingText, findNode, nodeUrl } from './phrases.js'
+import { type FindingText, findNode } from './phrases.js'
 
 /** How many intact replicas remain of a context's corrupt events. */
 export interface IntactReplicaCount {
@@ -14,6 +15,10 @@ export interface IntactReplicaCount {
   readonly ranges: readonly TokenRange[]
   /** The number of replicas that the context should have. */
   readonly desired: number
+}
+
+export interface ReplicaCount extends Pick<IntactReplicaCount, 'intact' | 'desired'> {
+  readonly context: string
 }
 
 const MANUAL = 'see docs/how-to/repair-corruption.md'
@@ -40,6 +45,13 @@ export function countIntactReplicas({ members }: ContextObservation): IntactRepl
     ranges: mergeRanges(byCount[intact]!),
     desired: replicas.length
   }
+}
+
+/** Counts the replicas that a context should have, and those on which its worst-protected event is intact and reachable. */
+export function countReplicas(context: ContextObservation): ReplicaCount {
+  const replicas = context.members.filter(isReplica)
+  const { intact } = countIntactReplicas(context) ?? { intact: replicas.filter(canBeRead).length }
+  return { context: context.context, intact, desired: replicas.length }
 }
 
 /** Describes a `corruptEvents` or `eventsUnreadable` finding, which always concerns a single context. */

@@ -1,8 +1,12 @@
+import { describeComponentProblem, findComponentProblems } from './component-findings.js'
 import type { ClusterObservation } from './observation.js'
 import type { FindingDraft } from './phrases.js'
 import { findProblems, type HealthProblem, isCorruption } from './problems.js'
-import type { HealthReport } from './report.js'
+import type { Finding, HealthReport } from './report.js'
 import { describeFinding } from './texts.js'
+
+/** How long a symptom must last without a known cause. The report of the cause may arrive later, or be withdrawn earlier. */
+const SYMPTOM_DELAY_MS = 5000
 
 /** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
 export class HealthEvaluator {
@@ -16,11 +20,27 @@ export class HealthEvaluator {
     isVisible: (context: string) => boolean = () => true
   ): HealthReport {
     const problems = findProblems(facts)
+    const reported = findComponentProblems(facts, problems)
     const before = this.#sinceMs
-    this.#sinceMs = new Map(problems.map(keyOf).map(key => [key, before.get(key) ?? nowMs]))
-    const visible = problems.filter(({ context }) => context === undefined || isVisible(context))
-    return buildReport(visible, facts, problem => this.#sinceMs.get(keyOf(problem))!)
+    const keys = [...problems.map(keyOf), ...reported.map(({ key }) => key)]
+    this.#sinceMs = new Map(keys.map(key => [key, before.get(key) ?? nowMs]))
+    const sinceOf = (key: string) => this.#sinceMs.get(key)!
+    const isShown = ({ context }: { context?: string | undefined }) =>
+      context === undefined || isVisible(context)
+    const all = [
+      ...mergeProblems(problems.filter(isShown), facts, problem => sinceOf(keyOf(problem))),
+      ...reported
+        .filter(isShown)
+        .filter(({ symptomOf, key }) => symptomOf === undefined || nowMs - sinceOf(key) >= SYMPTOM_DELAY_MS)
+        .map(problem => ({ ...describeComponentProblem(problem, facts), since: sinceOf(problem.key) }))
+    ]
+    const findings = [...all.filter(isBroken), ...all.filter(finding => !isBroken(finding))]
+    return { severity: findings[0]?.severity ?? 'works', findings }
   }
+}
+
+function isBroken({ severity }: Finding): boolean {
+  return severity === 'broken'
 }
 
 /** Identifies a problem over time. An outage keeps its key even if its cause changes, such as from "no leader" to "unreachable". */
@@ -28,12 +48,12 @@ function keyOf({ kind, severity, context, nodes }: HealthProblem): string {
   return JSON.stringify(severity === 'broken' ? [severity, context] : [kind, context, nodes])
 }
 
-/** Builds the report, merging problems that have the same cause in several contexts into one finding. */
-function buildReport(
+/** Merges problems that have the same cause in several contexts into one finding. */
+function mergeProblems(
   problems: readonly HealthProblem[],
   facts: ClusterObservation,
   sinceOf: (problem: HealthProblem) => number
-): HealthReport {
+): Finding[] {
   const byCause = new Map<string, HealthProblem[]>()
   for (const problem of problems) {
     const { kind, severity, nodes, variant, context } = problem
@@ -49,7 +69,7 @@ function buildReport(
     const since = same.reduce((earliest, problem) => Math.min(earliest, sinceOf(problem)), Infinity)
     return { kind, severity, contexts, nodes, since, ...describeFinding(subject, facts) }
   })
-  const broken = findings.filter(({ severity }) => severity === 'broken')
+  const broken = findings.filter(isBroken)
   // Omit a `degraded` finding if all its nodes already appear in a `broken` finding.
   const named = new Set(broken.flatMap(({ kind, nodes }) => (isCorruption(kind) ? [] : nodes)))
   const degraded = findings.filter(
@@ -60,8 +80,7 @@ function buildReport(
         isCorruption(kind) ||
         !nodes.every(node => named.has(node)))
   )
-  const severity = broken.length > 0 ? 'broken' : degraded.length > 0 ? 'degraded' : 'works'
-  return { severity, findings: [...broken, ...degraded] }
+  return [...broken, ...degraded]
 }
 
 function subjectOf(problems: readonly HealthProblem[], hasBrokenFinding: boolean): FindingDraft {

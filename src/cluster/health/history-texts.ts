@@ -1,5 +1,6 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
+import { nodeUrl } from './commands.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, ForkObservation } from './observation.js'
 import {
@@ -7,7 +8,6 @@ import {
   type FindingText,
   findContexts,
   formatRegisterNodeCommand,
-  nodeUrl,
   outageTitle
 } from './phrases.js'
 import { areWritesBlocked } from './problems.js'

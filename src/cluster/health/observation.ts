@@ -1,6 +1,12 @@
 import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
-import type { ContextFailure, CorruptionReport, UnverifiedStore } from '../rpc/protocol.js'
+import type {
+  ContextFailure,
+  CorruptionReport,
+  HttpEndpoint,
+  ProblemReport,
+  UnverifiedStore
+} from '../rpc/protocol.js'
 
 /** One node's view of its cluster. This is the only input to the health report. */
 export interface ClusterObservation {
@@ -14,13 +20,6 @@ export interface ClusterObservation {
   /** The state of `_admin`, which determines which remedies can work. `contexts` usually omits `_admin` if this node is not a member. */
   readonly admin?: ContextObservation | undefined
   readonly http?: HttpEndpoint | undefined
-}
-
-/** The scheme and context path of this node's HTTP URL. Remedies assume that both are the same on all nodes. */
-export interface HttpEndpoint {
-  readonly scheme: 'http' | 'https'
-  /** Either empty, or a path with a leading slash. */
-  readonly contextPath: string
 }
 
 /** A split brain: two clusters that both claim the same node. */
@@ -39,6 +38,9 @@ export interface NodeObservation extends NodeInfo {
   readonly failing?: readonly ContextFailure[]
   /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined
+  readonly http?: HttpEndpoint | undefined
+  /** The problems of the node's health components. */
+  readonly problems?: readonly ProblemReport[]
 }
 
 export interface ContextObservation {

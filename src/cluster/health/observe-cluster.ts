@@ -1,9 +1,10 @@
 import type { Consensus, Fork, Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
-import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
+import type { GroupReport, IntegrityReport, ProblemReport } from '../rpc/protocol.js'
 import type { ClusterObservation, ContextObservation, ForkObservation, MemberState } from './observation.js'
 
 /** The local state from which the cluster facts are collected. */
@@ -33,9 +34,21 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
       ...info,
       isEmpty: reports.isEmpty(info.name),
       failing: reports.failingOn(info.name),
-      scrubProblem: integrity.get(info.name)?.scrubProblem
+      scrubProblem: integrity.get(info.name)?.scrubProblem,
+      http: reports.httpOf(info.name),
+      problems: reports.problemsOn(info.name).map(problem => withContext(problem, metadata))
     })),
     contexts: [...hiddenAdmin(indexed), ...contexts.map(context => collectContextFacts(context, indexed))]
+  }
+}
+
+/** Names the context of a problem whose component knows only the Raft group. A group that is being removed counts as `_admin`. */
+function withContext(problem: ProblemReport, metadata: ClusterMetadata): ProblemReport {
+  const group = problem.symptomOf?.group
+  if (group === undefined) return problem
+  return {
+    ...problem,
+    context: metadata.contexts.find(other => other.group === group)?.name ?? ADMIN_CONTEXT
   }
 }
 

@@ -1,6 +1,7 @@
-import { formatAddress, formatList } from '../../kernel/index.js'
+import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import { DEFAULT_INTERNAL_PORT, type NodeInfo } from '../metadata/node-info.js'
+import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
+import { nodeUrl } from './commands.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import type { Finding } from './report.js'
 
@@ -13,11 +14,6 @@ export interface FindingDraft extends Pick<Finding, 'kind' | 'severity' | 'conte
   readonly atRisk: readonly string[]
   /** Whether the report also has a `broken` finding. */
   readonly hasBrokenFinding: boolean
-}
-
-/** Returns the base URL of a node's HTTP API, for use in suggested commands. */
-export function nodeUrl({ hostName, httpPort }: NodeInfo, { http }: ClusterObservation): string {
-  return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
 }
 
 /** Names the operations that are blocked while these contexts are down: appends, or configuration changes if only `_admin` is down. */

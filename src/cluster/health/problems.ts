@@ -1,7 +1,8 @@
+import type { FindingKind } from '../../kernel/index.js'
 import { countIntactReplicas } from './corruption.js'
 import { findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, MemberObservation, MemberState } from './observation.js'
-import type { Finding, FindingKind } from './report.js'
+import type { Finding } from './report.js'
 
 /** A single problem in one context or on one node. Problems with the same cause are merged into a finding. */
 export interface HealthProblem {

@@ -1,9 +1,9 @@
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { NodeInfo } from '../metadata/node-info.js'
+import { nodeUrl } from './commands.js'
 import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
-import type { ClusterObservation, ContextObservation } from './observation.js'
+import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import {
   type FindingDraft,
   type FindingText,
@@ -11,7 +11,6 @@ import {
   findNode,
   formatBlockedOperations,
   formatRegisterNodeCommand,
-  nodeUrl,
   outageTitle
 } from './phrases.js'
 import { hasLostQuorum, isCorruption } from './problems.js'
@@ -177,7 +176,7 @@ function bestSurvivor(
   contexts: readonly ContextObservation[],
   facts: ClusterObservation,
   othersLeave: boolean
-): NodeInfo | undefined {
+): NodeObservation | undefined {
   const scores = new Map<string, number>()
   for (const { context, members } of contexts)
     for (const { node, role, state, offloadedBefore, corrupt } of members) {

@@ -7,8 +7,10 @@ import {
   ClusterRpc,
   type ContextFailure,
   type GroupReport,
+  type HttpEndpoint,
   type IntegrityReport,
   type NodeReport,
+  type ProblemReport,
   type RetentionReport,
   type UnverifiedStore
 } from '../rpc/protocol.js'
@@ -30,6 +32,8 @@ export interface NodeReportsOptions extends ClusterDeps {
   readonly integrity: () => IntegrityReport | undefined
   readonly pendingStores: () => readonly UnverifiedStore[]
   readonly failing: () => readonly ContextFailure[]
+  readonly problems?: (() => readonly ProblemReport[]) | undefined
+  readonly http?: HttpEndpoint | undefined
 }
 
 /** Changes within this window are batched into one report. */
@@ -138,6 +142,15 @@ export class NodeReports {
     return node === this.options.node ? this.options.failing() : (this.#latest.get(node)?.failing ?? [])
   }
 
+  /** Returns the problems of a node's health components. */
+  problemsOn(node: string): readonly ProblemReport[] {
+    return (node === this.options.node ? this.options.problems?.() : this.#latest.get(node)?.problems) ?? []
+  }
+
+  httpOf(node: string): HttpEndpoint | undefined {
+    return node === this.options.node ? this.options.http : this.#latest.get(node)?.http
+  }
+
   integrityOf(node: string): IntegrityReport | undefined {
     return node === this.options.node ? this.options.integrity() : this.#latest.get(node)?.integrity
   }
@@ -227,6 +240,8 @@ export class NodeReports {
       held: this.options.pendingStores(),
       failing: this.options.failing(),
       integrity: this.options.integrity(),
+      problems: this.options.problems?.(),
+      http: this.options.http,
       ...(this.isFull(this.options.node) && { isFull: true })
     }
     const text = JSON.stringify(report)

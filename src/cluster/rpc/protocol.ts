@@ -1,5 +1,6 @@
 import type { Fork, GroupRole } from '../../consensus/index.js'
 import type { RecoverableEvents } from '../../eventstore/index.js'
+import type { Problem } from '../../kernel/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
 import type { TokenRange, TransactionHeader } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
@@ -245,6 +246,27 @@ export interface NodeReport {
   /** Asks the receiver to resend its report. The sender discarded it after a disconnect that the receiver may not have noticed. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
+  /** The problems of the node's health components. Older releases send neither this nor `http`. */
+  readonly problems?: readonly ProblemReport[] | undefined
+  readonly http?: HttpEndpoint | undefined
+}
+
+/** The scheme and context path of a node's HTTP URL. */
+export interface HttpEndpoint {
+  readonly scheme: 'http' | 'https'
+  /** Either empty, or a path with a leading slash. */
+  readonly contextPath: string
+}
+
+/** A `Problem` of a health component, within the bounds of `limitProblems`. */
+export interface ProblemReport extends Pick<Problem, 'severity' | 'context' | 'isClusterWide' | 'symptomOf'> {
+  readonly component: string
+  /** A newer release may send a kind that this release does not know. */
+  readonly kind: string
+  /** Absent if the node has too many problems to describe them all. */
+  readonly text?: Pick<Problem, 'title' | 'meaning' | 'remedy' | 'command'>
+  /** The number of further problems with the same component, kind and context that the report leaves out. */
+  readonly omitted?: number
 }
 
 /** The corrupt replicas on a node, and the health of its scrub. */

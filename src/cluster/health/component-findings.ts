@@ -1,0 +1,65 @@
+import { type FindingKind, formatList, groupBy } from '../../kernel/index.js'
+import type { ProblemReport } from '../rpc/protocol.js'
+import { formatCommand, withVerification } from './commands.js'
+import type { ClusterObservation } from './observation.js'
+import type { HealthProblem } from './problems.js'
+import type { Finding } from './report.js'
+
+/** A problem of a health component, with the nodes that report it. */
+export interface ComponentProblem extends ProblemReport {
+  /** Identifies the problem over time. */
+  readonly key: string
+  readonly nodes: readonly string[]
+}
+
+/** Returns the problems of all nodes' health components, except the symptoms of one of the cluster's own problems, `causes`. */
+export function findComponentProblems(
+  { nodes }: ClusterObservation,
+  causes: readonly HealthProblem[]
+): ComponentProblem[] {
+  const contexts = new Set(causes.map(({ context }) => context))
+  const affected = new Set(causes.flatMap(({ nodes }) => nodes))
+  const isExplained = ({ symptomOf, context }: ProblemReport, node: string) =>
+    symptomOf !== undefined &&
+    (context === undefined ? affected.has(symptomOf.node ?? node) : contexts.has(context))
+  const reports = nodes.flatMap(({ name, problems = [] }) =>
+    problems.filter(problem => !isExplained(problem, name)).map(problem => ({ node: name, problem }))
+  )
+  const byKey = groupBy(reports, ({ node, problem: { component, kind, context, text, isClusterWide } }) =>
+    JSON.stringify([component, kind, context, text?.title, isClusterWide ? null : node])
+  )
+  return [...byKey].map(([key, same]) => ({
+    ...same[0]!.problem,
+    key,
+    nodes: [...new Set(same.map(({ node }) => node))]
+  }))
+}
+
+/** Turns the problem of a health component into a finding. */
+export function describeComponentProblem(
+  problem: ComponentProblem,
+  facts: ClusterObservation
+): Omit<Finding, 'since'> {
+  const { component, kind, severity, context, nodes, omitted, isClusterWide } = problem
+  const { title, meaning, remedy, command } = problem.text ?? describeByKind(problem)
+  const node = nodes.includes(facts.node) ? facts.node : nodes[0]!
+  const others = omitted ? `. ${omitted} more of this kind ${omitted === 1 ? 'is' : 'are'} not listed` : ''
+  return {
+    kind: kind as FindingKind,
+    severity,
+    component,
+    contexts: context === undefined ? [] : [context],
+    nodes: isClusterWide ? [] : nodes,
+    title: isClusterWide ? title : `${title} on ${formatList(nodes)}`,
+    meaning: `${meaning}${others}`,
+    remedy: command ? `${remedy}: ${formatCommand(command, node, facts)}` : withVerification(remedy, facts)
+  }
+}
+
+function describeByKind({ component, kind, context }: ProblemReport): NonNullable<ProblemReport['text']> {
+  return {
+    title: `The health component ${component} reports ${kind}${context === undefined ? '' : ` in ${context}`}`,
+    meaning: 'There are too many problems to describe each one',
+    remedy: `See docs/reference/findings.md#${kind.toLowerCase()}`
+  }
+}

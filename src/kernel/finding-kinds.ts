@@ -1,0 +1,132 @@
+/** The entry of a kind of finding in docs/reference/findings.md. Both texts are Markdown. */
+interface KindDescription {
+  readonly meaning: string
+  readonly remedy: string
+}
+
+/** The kinds of finding that the cluster derives from the state of its nodes and replicas, in `src/cluster/health/problems.ts`. */
+export const CLUSTER_FINDING_KINDS = {
+  notJoined: {
+    meaning:
+      'The node is configured to join a cluster automatically, but has not joined yet. It accepts no clients.',
+    remedy: 'Fix the cause that the finding names. The node keeps retrying.'
+  },
+  noMajority: {
+    meaning: 'Too few primaries of a context are reachable to elect a leader, so appends are blocked.',
+    remedy:
+      'Start the missing nodes. If they are permanently lost, [recover from the quorum loss](../how-to/recover-from-quorum-loss.md) with `myelin continue-alone`.'
+  },
+  copiesLost: {
+    meaning: 'So many replicas are lost that the remaining ones cannot form a quorum. Waiting does not help.',
+    remedy:
+      'Keep all data, and [recover from the quorum loss](../how-to/recover-from-quorum-loss.md) with `myelin continue-alone`.'
+  },
+  noLeader: {
+    meaning: 'A quorum of the primaries is reachable, but has not elected a leader.',
+    remedy: 'Check the logs of the primaries, and the network between them.'
+  },
+  backupMissing: {
+    meaning: 'An active backup that must acknowledge every append is unavailable, so appends are blocked.',
+    remedy: 'Start the node, or make it a passive backup with `myelin add-node-to-context -r PASSIVE_BACKUP`.'
+  },
+  disksFull: {
+    meaning:
+      'A node rejects writes because its disk is full or nearly full. Critical if the other primaries do not form a quorum.',
+    remedy: 'Free up space, or enlarge the disk. The node resumes automatically.'
+  },
+  nodeSilent: {
+    meaning: 'A node is unreachable.',
+    remedy:
+      'Start the node. If it is [permanently lost](../how-to/handle-node-failures.md), remove it with `myelin unregister-node`.'
+  },
+  nodeEmpty: {
+    meaning: 'A node is running without its data, and is not in a cluster.',
+    remedy: 'Mount its volume and restart it. If its data is lost, add it again with `myelin register-node`.'
+  },
+  copyStopped: {
+    meaning: 'A node is reachable, but its replica is not following the leader.',
+    remedy: "Fix the cause that the finding or the node's log names."
+  },
+  copyLate: {
+    meaning: 'A replica is more than ten seconds behind its leader.',
+    remedy: 'If it does not catch up, check the node for a slow disk or network.'
+  },
+  copyIncomplete: {
+    meaning: 'A replica is still receiving the events, and does not count towards the quorum yet.',
+    remedy: 'Wait. `myelin contexts` shows the progress.'
+  },
+  storeHeld: {
+    meaning: "A node's preserved event store is being verified, or has been rejected.",
+    remedy: 'Wait for the verification. If the store was rejected, the finding lists your options.'
+  },
+  oldEventsMissing: {
+    meaning: 'Every reachable replica is missing some offloaded events, so replays may fail.',
+    remedy:
+      'Bring back a node that has the events, or restore them from a backup. See [tiered storage](../how-to/set-up-tiered-storage.md).'
+  },
+  changeFailing: {
+    meaning:
+      'A node keeps failing to complete work on a context: a replica or membership change, an erasure, retention or a transformation.',
+    remedy: 'Fix the cause that the finding names. The node keeps retrying.'
+  },
+  storageFailed: {
+    meaning: "An I/O error in a node's event storage has stopped its replica.",
+    remedy:
+      'Repair or remount the volume. See [Handle a failing volume](../how-to/handle-a-failing-volume.md).'
+  },
+  splitCluster: {
+    meaning: 'Split brain: a node belongs to one cluster while another cluster lists it as a member.',
+    remedy:
+      'Decide which cluster to keep, and keep the directories of the other. The finding lists the steps.'
+  },
+  deletionSuspended: {
+    meaning:
+      'A context is configured to delete expired events, but currently cannot, so disk usage keeps growing.',
+    remedy: 'Fix the cause that the finding names. See [Delete old events](../how-to/delete-old-events.md).'
+  },
+  corruptEvents: {
+    meaning: 'Events are corrupt on some replicas, but intact on others.',
+    remedy:
+      'The nodes [repair their files](../how-to/repair-corruption.md) automatically. Check the disks of the affected nodes.'
+  },
+  eventsUnreadable: {
+    meaning: 'Events are corrupt, and no reachable replica has them intact.',
+    remedy:
+      'Bring back the unreachable replicas, or [repair the events](../how-to/repair-corruption.md) from a backup with `myelin repair`.'
+  },
+  scrubFailing: {
+    meaning: "A node's scrub is failing or overdue, so corruption may go undetected.",
+    remedy: "Check the node's disks, and start a scrub with `myelin scrub`."
+  },
+  historyForked: {
+    meaning: 'Members have committed different entries, because a node was restored from an older copy.',
+    remedy: 'Do not delete anything. See [Resolve a forked history](../how-to/resolve-a-forked-history.md).'
+  },
+  replicaRolledBack: {
+    meaning: 'A node has lost entries that it had acknowledged, because it was restored from an older copy.',
+    remedy: 'Stop the node, move only its journal directory elsewhere, and restart it.'
+  },
+  stateDiffers: {
+    meaning: 'A replica applied the same log as the leader, but reached a different state.',
+    remedy:
+      'Keep all data, report a bug, and [replace the replica](../how-to/replace-a-node.md) that differs from the majority.'
+  }
+} satisfies Record<string, KindDescription>
+
+/** The kinds of problem that health components report. */
+export const PROBLEM_KINDS = {
+  componentUnhealthy: {
+    meaning:
+      "A health component, such as a plugin's, reports a problem that has no kind of its own, or its check fails or hangs. Critical if the component is DOWN.",
+    remedy: "See the details at `/actuator/health/COMPONENT` on that node, and the node's log."
+  },
+  insecureConfiguration: {
+    meaning: "A node's configuration enables a security feature, but leaves a way to bypass it.",
+    remedy: 'Change the property that the finding names, and restart the node.'
+  }
+} satisfies Record<string, KindDescription>
+
+export type ProblemKind = keyof typeof PROBLEM_KINDS
+
+/** The names of the kinds are part of the HTTP API, and are metric labels and anchors in the manual. */
+export type FindingKind = keyof typeof CLUSTER_FINDING_KINDS | ProblemKind

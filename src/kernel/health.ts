@@ -1,0 +1,65 @@
+import type { ProblemKind } from './finding-kinds.js'
+import { token } from './token.js'
+
+export type HealthStatus = 'UP' | 'WARN' | 'DOWN' | 'OUT_OF_SERVICE' | 'UNKNOWN'
+
+/**
+ * One component of `/actuator/health`. The node runs every check about once a second, and sends the problems to the other nodes, so that
+ * they appear as findings in `myelin status`, on the dashboard and in the metrics. A check must therefore be cheap.
+ */
+export interface HealthCheck {
+  readonly name: string
+  /** Marks a component whose status is derived from the findings, and which therefore must not add any. */
+  readonly isSummary?: boolean
+  check(): Health | Promise<Health>
+}
+
+export const HealthCheck = token<HealthCheck>('kernel/HealthCheck@1')
+
+/** The result of a health check. Create it with `healthOf`, so that the status and the problems agree. */
+export interface Health {
+  readonly status: HealthStatus
+  readonly details?: Readonly<Record<string, unknown>>
+  /** Why the status is not UP. An unhealthy component that lists no problem gets a generic `componentUnhealthy` finding. */
+  readonly problems?: readonly Problem[]
+}
+
+/**
+ * Something that an operator should act on. The texts have no final period, and may quote what a client sent: the node removes control
+ * characters, truncates them, and limits the number of problems per context.
+ */
+export interface Problem {
+  /** Defaults to `componentUnhealthy`. */
+  readonly kind?: ProblemKind | undefined
+  /** `degraded` is a WARNING in `myelin status`, and `broken` is CRITICAL. */
+  readonly severity: 'degraded' | 'broken'
+  /** The affected context. Only callers with a role in it see the finding. A problem without a context must name nothing of a tenant. */
+  readonly context?: string | undefined
+  /** What is wrong, such as "Disk space is low". The finding appends " on NODE", unless `isClusterWide` is set. */
+  readonly title: string
+  /** The cause, and the impact on applications. */
+  readonly meaning: string
+  /** What to do. If there is a `command`, the finding appends it after a colon. */
+  readonly remedy: string
+  /**
+   * The arguments of the `myelin` command that fixes or inspects the problem, such as `['backup', 'create']`. The finding quotes them for
+   * the shell, and adds `-S` with the URL of this node. Without a command, the finding ends with `myelin status`, to verify the fix.
+   */
+  readonly command?: readonly string[] | undefined
+  /** Whether other nodes may report the same problem. Reports with the same kind, context and title become one finding. */
+  readonly isClusterWide?: boolean | undefined
+  /** Whether the node cannot work at all. The component is then DOWN, and answers 503. Ignored for a problem in one context. */
+  readonly isDown?: boolean | undefined
+  /**
+   * Marks a symptom, whose cause the cluster normally reports with a better remedy. It becomes a finding only after it has lasted for some
+   * seconds without any other finding about this node or Raft group, or else about the problem's context.
+   */
+  readonly symptomOf?: { readonly node?: string; readonly group?: number } | undefined
+}
+
+/** Returns the health of a component that has these problems: UP if there are none, and otherwise WARN or DOWN. */
+export function healthOf(problems: readonly Problem[], details?: Health['details']): Health {
+  const isDown = problems.some(({ isDown, context }) => isDown && context === undefined)
+  const status = isDown ? 'DOWN' : problems.length > 0 ? 'WARN' : 'UP'
+  return { status, ...(details && { details }), ...(problems.length > 0 && { problems }) }
+}
