@@ -120,6 +120,55 @@ export const PROBLEM_KINDS = {
       "A health component, such as a plugin's, reports a problem that has no kind of its own, or its check fails or hangs. Critical if the component is DOWN.",
     remedy: "See the details at `/actuator/health/COMPONENT` on that node, and the node's log."
   },
+  diskSpaceLow: {
+    meaning: 'A volume of a node has less free space than `management.health.diskspace.threshold`.',
+    remedy: 'Free up space, or enlarge the volume, before the node rejects writes.'
+  },
+  directoryUnreadable: {
+    meaning: 'A node cannot read one of its data directories.',
+    remedy:
+      'Mount the volume, or correct its permissions. See [Handle a failing volume](../how-to/handle-a-failing-volume.md).'
+  },
+  stateStoreFailing: {
+    meaning: "A node's state store rejects writes, or cannot be read. The latter is critical.",
+    remedy: 'Check the volume of `axoniq.axonserver.controldb-path` for free space and I/O errors.'
+  },
+  certificateExpiring: {
+    meaning:
+      "A port's certificate, an intermediate certificate in its chain, or a trusted CA expires within 30 days, or within a third of its lifetime if that is shorter.",
+    remedy: 'Replace the file that the finding names. The node loads it without a restart.'
+  },
+  certificateExpired: {
+    meaning: 'A certificate that a port depends on has expired, so new connections fail.',
+    remedy: 'Replace the file that the finding names. The node loads it without a restart.'
+  },
+  certificateRejected: {
+    meaning:
+      "A port's updated certificate files are invalid or inconsistent. The node still serves the previous certificate, but could not restart.",
+    remedy: 'Correct the files. The node loads them without a restart.'
+  },
+  processorFailing: {
+    meaning: 'An application reports that one of its event processors is in error.',
+    remedy: 'Fix the cause in the application. `myelin processors segments` shows the error of each segment.'
+  },
+  streamFailing: {
+    meaning: 'An application reports an error for a segment of a persistent stream.',
+    remedy: 'Fix the cause in the application. The error clears when the segment makes progress again.'
+  },
+  upgradeUnfinished: {
+    meaning:
+      'The nodes run different releases. Features of the newer release stay unavailable until all nodes run it.',
+    remedy: 'Upgrade the remaining nodes, one at a time.'
+  },
+  peerDisconnected: {
+    meaning: 'Two nodes are running, but have no connection to each other.',
+    remedy: 'Check the network, the firewall and the TLS settings of the internal port on both nodes.'
+  },
+  replicaUnhealthy: {
+    meaning:
+      'A node reports that its replica has no leader, has stopped or is corrupt, and no other finding explains why.',
+    remedy: "Fix the cause that the finding or the node's log names."
+  },
   insecureConfiguration: {
     meaning: "A node's configuration enables a security feature, but leaves a way to bypass it.",
     remedy: 'Change the property that the finding names, and restart the node.'

@@ -247,6 +247,10 @@ export class MemoryAdministration implements Administration {
     this.#lags.set(node, status)
   }
 
+  replicaCounts(): [] {
+    return []
+  }
+
   health(isVisible?: (context: string) => boolean): HealthReport {
     return this.#evaluator.evaluate(this.#facts(), this.clock.now(), isVisible)
   }

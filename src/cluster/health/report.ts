@@ -1,4 +1,4 @@
-import type { FindingKind } from '../../kernel/finding-kinds.js'
+import type { FindingKind } from '../../kernel/index.js'
 
 /** The overall health: `works` if there are no findings, `degraded` if service is at risk, and `broken` if something is failing. */
 export type Severity = 'works' | 'degraded' | 'broken'

@@ -71,6 +71,7 @@ export function plainNodeRoutes(administration: Administration): HttpRoute[] {
   return nodeRoutes({
     administration,
     self: () => administration.nodes().find(({ name }) => name === administration.node)!,
+    refreshHealth: async () => {},
     authentication: false,
     ssl: false,
     developmentMode: false,
