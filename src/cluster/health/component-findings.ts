@@ -1,4 +1,4 @@
-import { type FindingKind, formatList, groupBy } from '../../kernel/index.js'
+import { formatList, groupBy } from '../../kernel/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
 import { formatCommand, withVerification } from './commands.js'
 import type { ClusterObservation } from './observation.js'
@@ -45,7 +45,7 @@ export function describeComponentProblem(
   const node = nodes.includes(facts.node) ? facts.node : nodes[0]!
   const others = omitted ? `. ${omitted} more of this kind ${omitted === 1 ? 'is' : 'are'} not listed` : ''
   return {
-    kind: kind as FindingKind,
+    kind,
     severity,
     component,
     contexts: context === undefined ? [] : [context],

@@ -1,4 +1,4 @@
-import { formatList } from '../../kernel/index.js'
+import { type FindingKind, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
 import { nodeUrl } from './commands.js'
@@ -9,7 +9,8 @@ import type { Finding } from './report.js'
 export type FindingText = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
 /** A finding before its title, meaning and remedy have been written. */
-export interface FindingDraft extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
+export interface FindingDraft extends Pick<Finding, 'severity' | 'contexts' | 'nodes'> {
+  readonly kind: FindingKind
   /** The contexts that are still available, but would not survive one more node failure. */
   readonly atRisk: readonly string[]
   /** Whether the report also has a `broken` finding. */

@@ -1,11 +1,10 @@
-import type { FindingKind } from '../../kernel/index.js'
-
 /** The overall health: `works` if there are no findings, `degraded` if service is at risk, and `broken` if something is failing. */
 export type Severity = 'works' | 'degraded' | 'broken'
 
 /** A health problem, with an explanation and a remedy for operators. */
 export interface Finding {
-  readonly kind: FindingKind
+  /** A `FindingKind`, or a kind that only the newer release on another node knows. */
+  readonly kind: string
   readonly severity: Exclude<Severity, 'works'>
   /** The health component that reports the problem. Absent if the cluster derived it from the state of its nodes and replicas. */
   readonly component?: string
