@@ -1,7 +1,7 @@
 // The only file that uses Fastify. It mounts the routes, and defines the order of the steps that every request passes through.
 
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
-import { type Clock, type Logger, reasonOf, systemClock } from '../../src/kernel/index.js'
+import { type Clock, type Logger, reasonOf, systemClock, type TrustedProxies } from '../../src/kernel/index.js'
 import {
   ALL_RIGHTS,
   type HttpResponse,
@@ -30,8 +30,8 @@ export interface HttpServerOptions {
   readonly version: string
   /** The prefix of every path. It is either empty, or starts with a slash and does not end with one. */
   readonly contextPath: string
-  /** Whether to trust the X-Forwarded headers of a proxy. */
-  readonly trustProxy: boolean
+  /** The proxies whose X-Forwarded headers are trusted. */
+  readonly trustProxy: TrustedProxies
   readonly requests?: RequestMeters
   readonly limitMeters?: LimitMeters
   /** Receives a line for every mutating request. */
@@ -52,15 +52,14 @@ const REQUEST_RECEIVE_MS = 60_000
 const HEADERS_TIMEOUT_MS = 10_000
 /** Maximum length of a path parameter. Component, processor and query names can be fully qualified class names with type arguments. */
 const PATH_PARAMETER_MAX = 2000
-/** As in Tomcat, only proxies in private networks are trusted, because any client can forge X-Forwarded headers. */
-const PROXIES = 'loopback, linklocal, uniquelocal'
+const PRIVATE_NETWORKS = 'loopback, linklocal, uniquelocal'
 
 /** Creates an HTTP server for these routes. Its `ready()` rejects if a route is invalid or conflicts with another route. */
 export function createHttpServer(options: HttpServerOptions, routes: readonly HttpRoute[]): HttpServer {
   const errors = new ErrorResponses(options, routes)
   const sendError = (error: Error, request: FastifyRequest, reply: FastifyReply) =>
     void send(reply, errors.forError(error, incoming(request)))
-  const { headersTimeoutMs = HEADERS_TIMEOUT_MS, tls } = options
+  const { headersTimeoutMs = HEADERS_TIMEOUT_MS, tls, trustProxy } = options
   const timeouts = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: headersTimeoutMs / 2 }
   const app = Fastify({
     bodyLimit: BODY_BYTES_MAX,
@@ -70,13 +69,19 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
     // Fastify types servers with and without TLS differently. The cast unifies them.
     ...(tls && { https: { ...tls.options, ...timeouts } as unknown as null }),
     forceCloseConnections: true,
-    trustProxy: options.trustProxy && PROXIES,
+    trustProxy: trustProxy === 'unlisted' ? PRIVATE_NETWORKS : trustProxy,
     routerOptions: { maxParamLength: PATH_PARAMETER_MAX },
     frameworkErrors: sendError
   })
   // Bodies stay unparsed until a route needs them, because clients send empty bodies and wrong content types.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => done(null, body))
+  // A forged scheme or host affects only the forger's own response. A forged address would evade the login backoff and the audit log.
+  if (trustProxy === 'unlisted')
+    app.addHook('onRequest', ({ raw }, _reply, done) => {
+      delete raw.headers['x-forwarded-for']
+      done()
+    })
   observeRequests(app, options)
   protectRoutes(app, options)
   app.setErrorHandler(sendError)

@@ -3,7 +3,8 @@ import {
   isEndpointAvailable,
   type PropertyName,
   parseBindAddress,
-  type Settings
+  type Settings,
+  trustedProxies
 } from '../../src/kernel/index.js'
 
 export type RestOptions = Readonly<ReturnType<typeof restOptions>>
@@ -16,7 +17,7 @@ export function restOptions(settings: Settings) {
     hosts: hostsOf(settings.string('server.address')),
     port,
     contextPath: pathPrefix(settings, 'server.servlet.context-path'),
-    trustProxy: (settings.string('server.forward-headers-strategy') ?? 'none') !== 'none',
+    trustProxy: trustedProxies(settings),
     connectionsMax: settings.number('server.tomcat.max-connections'),
     /** Undefined if the actuator shares the main HTTP port. */
     actuatorPort: actuatorPort === port ? undefined : actuatorPort,

@@ -17,10 +17,9 @@ import { AuthenticatorChain } from './authenticator-chain.js'
 import { clientNetworkKey } from './client-network-key.js'
 import { allows, formatGrants, type Grants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
-import { LoginBackoff } from './login-backoff.js'
+import { type LoginSource, LoginThrottle, sourceKey } from './login-throttle.js'
 import { PasswordCache } from './password-cache.js'
 import type { PasswordHasher } from './password-hasher.js'
-import { PasswordSprayBackoff } from './password-spray-backoff.js'
 
 export interface AccessControlOptions {
   readonly isClosed: boolean
@@ -47,8 +46,9 @@ export type RefusalReason =
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
   readonly authenticationCache: AuthenticationCache
-  readonly #loginBackoff: LoginBackoff
-  readonly #networkBackoff: PasswordSprayBackoff
+  readonly #throttle: LoginThrottle
+  /** The password checks in progress, by credentials. The hash queue and the authenticators' limits bound their number. */
+  readonly #pendingLogins = new Map<string, Promise<Identity>>()
   readonly #watchedCalls = new Set<RevocableCall>()
   /** Rate-limits log lines about unauthenticated callers. It is a separate limiter so that a flood of them cannot hide other rejections. */
   readonly #unauthenticatedLog: LogRateLimiter
@@ -58,8 +58,7 @@ export class AccessControl implements AccessGate {
   #index: AccountIndex
 
   constructor(private readonly options: AccessControlOptions) {
-    this.#loginBackoff = new LoginBackoff(options.clock)
-    this.#networkBackoff = new PasswordSprayBackoff(options.clock)
+    this.#throttle = new LoginThrottle(options.clock)
     this.#unauthenticatedLog = new LogRateLimiter(options.clock)
     this.#unauthorizedLog = new LogRateLimiter(options.clock)
     this.#passwordCache = new PasswordCache(options.clock, options.loginTtlMs)
@@ -89,40 +88,27 @@ export class AccessControl implements AccessGate {
   }
 
   async login(name: string, password: string, from: string): Promise<Identity> {
-    // Reject an overlong name early. It cannot belong to any user, and `LoginBackoff` would retain it in memory.
+    // Reject an overlong name early. It cannot belong to any user, and `LoginThrottle` would retain it in memory.
     if (name.length > NAME_CHARACTERS_MAX)
       throw this.#reject('wrong password', { from }, 'Invalid user name or password')
+    const source = { name, network: clientNetworkKey(from) }
+    // Throttle before the caches; otherwise a cached password could be guessed at full speed.
+    this.#rejectIfThrottled(this.#throttle.waitMs(source), name, from)
     const user = this.#accounts().user(name)
-    // Failures are counted per network, so that guesses from elsewhere cannot lock the user out.
-    const network = clientNetworkKey(from)
-    const key = `${name} from ${network}`
-    const checkBackoff = () => {
-      const waitMs = Math.max(this.#loginBackoff.waitMs(key), this.#networkBackoff.waitMs(network, key))
-      if (waitMs <= 0) return
-      const message = `Too many failed logins from ${from}. Try again in ${Math.ceil(waitMs / 1000)} s`
-      throw this.#reject('too many attempts', { user: name, from }, message)
-    }
-    // Check the backoff before the caches; otherwise a cached password could be guessed at full speed.
-    checkBackoff()
     const request = { user: name, password, from }
     const cached = user === undefined ? this.authenticationCache.cached(request) : undefined
     if (cached !== undefined) return cached
-    if (user !== undefined && this.#passwordCache.has(key, password, user.shown)) return user
-    const isVerified = await this.options.passwords.verify(password, user?.shown)
-    // The slow hash runs first, so that it also throttles guessing against the authenticators. They never see a registered user's password.
-    const external = user === undefined ? await this.authenticationCache.authenticate(request) : undefined
-    // Check the backoff again after waiting; otherwise an attacker could test many passwords concurrently.
-    checkBackoff()
-    if (isVerified || external !== undefined) {
-      this.#loginBackoff.succeeded(key)
-      this.#networkBackoff.succeeded(network, key)
-      if (isVerified) this.#passwordCache.add(key, password, user!.shown!)
-      this.options.audit.info({ from }, `[${name}] logged in`)
-      return external ?? user!
-    }
-    this.#loginBackoff.failed(key)
-    this.#networkBackoff.failed(network, key)
-    throw this.#reject('wrong password', { user: name, from }, 'Invalid user name or password')
+    if (user !== undefined && this.#passwordCache.has(sourceKey(source), password, user.shown)) return user
+    // Concurrent requests with the correct password share one check, so that they do not exhaust the throttle.
+    const key = JSON.stringify([request, user?.shown])
+    const pending = this.#pendingLogins.get(key)
+    if (pending !== undefined)
+      return pending.catch((error: Error) =>
+        error.cause === 'wrong password' ? this.login(name, password, from) : Promise.reject(error)
+      )
+    const login = this.#checkPassword(source, request, user).finally(() => this.#pendingLogins.delete(key))
+    this.#pendingLogins.set(key, login)
+    return login
   }
 
   may(identity: Identity, operation: Operation, context: string | undefined): boolean {
@@ -165,6 +151,37 @@ export class AccessControl implements AccessGate {
     for (const { identity } of this.#watchedCalls) if (identity.roles !== undefined) identities.add(identity)
     await Promise.all([...identities].map(identity => this.authenticationCache.recheck(identity)))
     if (identities.size > 0) this.changed()
+  }
+
+  /** Checks a password that is not cached. `user` is the registered user of that name, if there is one. */
+  async #checkPassword(
+    source: LoginSource,
+    request: { readonly user: string; readonly password: string; readonly from: string },
+    user: Identity | undefined
+  ): Promise<Identity> {
+    const { user: name, password, from } = request
+    const end = this.#throttle.begin(source)
+    let isCorrect = false
+    try {
+      const isVerified = await this.options.passwords.verify(password, user?.shown)
+      // The slow hash runs first, so that it also throttles guessing against the authenticators. They never see a stored user's password.
+      const external = user === undefined ? await this.authenticationCache.authenticate(request) : undefined
+      // Check again after waiting; otherwise an attacker could test many names concurrently.
+      this.#rejectIfThrottled(this.#throttle.sprayWaitMs(source), name, from)
+      isCorrect = isVerified || external !== undefined
+      if (!isCorrect) throw this.#reject('wrong password', { user: name, from }, 'Invalid user name or password')
+      if (isVerified) this.#passwordCache.add(sourceKey(source), password, user!.shown!)
+      this.options.audit.info({ from }, `[${name}] logged in`)
+      return external ?? user!
+    } finally {
+      end(isCorrect)
+    }
+  }
+
+  #rejectIfThrottled(waitMs: number, user: string, from: string): void {
+    if (waitMs <= 0) return
+    const message = `Too many failed logins for this user or from this address. Try again in ${Math.ceil(waitMs / 1000)} s`
+    throw this.#reject('too many attempts', { user, from }, message)
   }
 
   #application({ token, certificate }: Credentials): Identity | undefined {

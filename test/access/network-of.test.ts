@@ -23,6 +23,12 @@ t.test('treats an IPv4-mapped address as its IPv4 address', async t => {
     t.equal(clientNetworkKey(address), '10.0.0.1', address)
 })
 
+t.test('ignores a port, which changes with every connection', async t => {
+  t.equal(clientNetworkKey('10.0.0.1:50123'), '10.0.0.1')
+  for (const address of ['[2001:db8::7]:50123', '[2001:db8::7]'])
+    t.equal(clientNetworkKey(address), '2001:db8:0:0::/64', address)
+})
+
 t.test('returns anything that is not an IP address unchanged', async t => {
   for (const text of ['proxy', '', 'a:b', '1::2::3']) t.equal(clientNetworkKey(text), text)
 })

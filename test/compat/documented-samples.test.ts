@@ -26,7 +26,8 @@ t.test('the samples in the documentation work with a secured node', async t => {
       [`${PREFIX}.ssl.private-key-file`]: key,
       [`${PREFIX}.accesscontrol.enabled`]: 'true',
       [`${PREFIX}.accesscontrol.token`]: TOKEN,
-      'server.forward-headers-strategy': 'native'
+      'server.forward-headers-strategy': 'native',
+      'server.tomcat.remoteip.internal-proxies': '127.0.0.0/8,::1'
     }
   })
   t.teardown(() => server.stop())

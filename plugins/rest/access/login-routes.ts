@@ -18,7 +18,7 @@ const MESSAGES: ReadonlyMap<string, string> = new Map([
   ['error', 'Invalid user name or password.'],
   [
     'wait',
-    'There have been too many failed logins from your address, so the password was not checked. Try again in a minute.'
+    'There have been too many failed logins for this user or from your address, so the password was not checked. Try again in a minute.'
   ],
   ['busy', 'The server is busy with other logins, so the password was not checked. Try again in a moment.'],
   ['origin', CROSS_ORIGIN_MESSAGE],

@@ -3,6 +3,7 @@ import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
 import { logSecuritySettings } from '../../../plugins/rest/audit.js'
 import { createSettings } from '../../../src/kernel/config/index.js'
+import { trustedProxies } from '../../../src/kernel/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { inject, plainNodeRoutes, serve } from './fixtures.js'
@@ -39,11 +40,22 @@ t.test('the audit log records who changed what, and how the node is protected', 
   )
 })
 
-t.test('a caller behind a proxy cannot spoof its address', async t => {
-  const lines: string[] = []
-  const logging = createLogger(createSettings({}), { write: line => lines.push(line) > 0 }, t.testdir())
-  const app = await serve(t, [], { audit: logging.logger, trustProxy: true })
-  const headers = { 'X-Forwarded-For': '203.0.113.1, 198.51.100.7, 10.0.0.2' }
-  await inject(app, { method: 'POST', url: '/', headers })
-  t.match(lines[0], /from=198\.51\.100\.7 /)
+t.test('only a listed proxy can report the address of a caller', async t => {
+  /** The request arrives from 127.0.0.1. */
+  const addressWith = async (proxies: Record<string, string>) => {
+    const lines: string[] = []
+    const settings = createSettings({ 'server.forward-headers-strategy': 'native', ...proxies })
+    const logging = createLogger(settings, { write: line => lines.push(line) > 0 }, t.testdirName)
+    const app = await serve(t, [], { audit: logging.logger, trustProxy: trustedProxies(settings) })
+    const headers = { 'X-Forwarded-For': '203.0.113.1, 192.168.0.7, fd00::2, ::ffff:10.0.0.2' }
+    await inject(app, { method: 'POST', url: '/', headers })
+    return /from=(\S+) /.exec(lines[0]!)?.[1]
+  }
+  const [internal, trusted] = ['server.tomcat.remoteip.internal-proxies', 'server.tomcat.remoteip.trusted-proxies']
+  t.equal(await addressWith({}), '127.0.0.1', 'no proxy is listed')
+  t.equal(await addressWith({ [internal]: '10.0.0.0/8' }), '127.0.0.1', 'the sender is not listed')
+  t.equal(await addressWith({ [internal]: '127.0.0.1, 10.0.0.0/8' }), 'fd00::2')
+  t.equal(await addressWith({ [internal]: '127.0.0.1', [trusted]: '10.0.0.2,fd00::/8' }), '192.168.0.7')
+  const pattern = String.raw`(127|10)\.\d{1,3}\.0\.\d|fd00:0:0:0:0:0:0:2|192\.168`
+  t.equal(await addressWith({ [internal]: pattern }), '192.168.0.7', 'a pattern must match the whole address')
 })

@@ -80,7 +80,18 @@ export const FRAMEWORK_PROPERTIES = group('HTTP server and Spring settings', 'sp
     'server.forward-headers-strategy',
     ['native', 'framework', 'none'],
     'none',
-    'Whether to trust `X-Forwarded-*` headers from proxies on a private network. `native` and `framework` are equivalent.'
+    'Whether to trust `X-Forwarded-*` headers from the proxies in `server.tomcat.remoteip.internal-proxies`. `native` and `framework` are equivalent.'
+  ),
+  text(
+    'server.tomcat.remoteip.internal-proxies',
+    null,
+    'Proxies whose `X-Forwarded-*` headers are trusted: IP addresses and CIDR ranges separated by commas, or one regular expression. If no proxies are listed, `X-Forwarded-For` is ignored, and the scheme and host are accepted from any private address.',
+    { aliases: ['server.tomcat.internal-proxies'] }
+  ),
+  text(
+    'server.tomcat.remoteip.trusted-proxies',
+    null,
+    'Additional trusted proxies, in the same format as `server.tomcat.remoteip.internal-proxies`.'
   )
 ])
 

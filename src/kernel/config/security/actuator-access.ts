@@ -1,5 +1,13 @@
 import type { Settings } from '../../settings.js'
 
+/** The endpoints of Spring Boot, including those that Myelin does not have. */
+const ENDPOINTS =
+  /^(\*|auditevents|beans|caches|conditions|configprops|env|features|flyway|health|heapdump|httpexchanges|httptrace|info|integrationgraph|jolokia|liquibase|logfile|loggers|mappings|metrics|pause|prometheus|quartz|refresh|restart|resume|sbom|scheduledtasks|sessions|shutdown|startup|threaddump)$/i
+
+export function isEndpointName(name: string): boolean {
+  return ENDPOINTS.test(name)
+}
+
 /** Returns whether an actuator endpoint, such as `env`, is both exposed and enabled. */
 export function isEndpointAvailable(settings: Settings, id: string): boolean {
   const names = (list: readonly string[]) => list.some(name => name === '*' || name.toLowerCase() === id)

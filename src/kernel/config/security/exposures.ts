@@ -1,5 +1,6 @@
 import { isLoopback } from '../../address.js'
 import type { Settings } from '../../settings.js'
+import { isEndpointAvailable } from './actuator-access.js'
 import { findTlsEnablingProperty, httpClientAuth } from './tls-settings.js'
 
 /** A way to bypass a protection that the configuration enables. The strings have no trailing period. */
@@ -17,7 +18,51 @@ export function findMtlsBypasses(settings: Settings): MtlsBypass[] {
   const isMutual =
     findTlsEnablingProperty(settings, 'grpc') !== undefined &&
     settings.string('axoniq.axonserver.ssl.client-auth') === 'require'
-  return isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : []
+  return [
+    ...(isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : openGrpcPort(settings)),
+    ...openActuatorPort(settings)
+  ]
+}
+
+/** Returns whether client certificates are all that protects the HTTP port. */
+function reliesOnHttpCertificates(settings: Settings): boolean {
+  return (
+    hasPlugin(settings, 'rest') &&
+    findTlsEnablingProperty(settings, 'http') !== undefined &&
+    httpClientAuth(settings).mode === 'require' &&
+    !settings.boolean('axoniq.axonserver.accesscontrol.enabled')
+  )
+}
+
+function openGrpcPort(settings: Settings): MtlsBypass[] {
+  if (!reliesOnHttpCertificates(settings)) return []
+  if (isLoopback(settings.string('myelin.grpc.bind-address') ?? '')) return openInternalPort(settings)
+  return [
+    {
+      title: 'The gRPC port accepts clients without a certificate, although the HTTP port requires one',
+      meaning: 'Anyone who can reach the gRPC port can read and append events and administer the cluster, bypassing mutual TLS',
+      remedy:
+        'Set axoniq.axonserver.ssl.enabled=true and axoniq.axonserver.ssl.client-auth=require, or enable access control'
+    }
+  ]
+}
+
+/** A separate actuator port never requests a certificate, so only access control can protect its administrative endpoints. */
+function openActuatorPort(settings: Settings): MtlsBypass[] {
+  const address = settings.string('management.server.address') || settings.string('server.address')
+  const isOpen =
+    reliesOnHttpCertificates(settings) &&
+    settings.number('management.server.port') !== settings.number('server.port') &&
+    !isLoopback(address ?? '') &&
+    ['env', 'loggers'].some(endpoint => isEndpointAvailable(settings, endpoint))
+  if (!isOpen) return []
+  return [
+    {
+      title: 'The actuator port serves env and loggers to clients without a certificate, although the HTTP port requires one',
+      meaning: 'Anyone who can reach the actuator port can read the configuration or turn off the audit log',
+      remedy: 'Set management.endpoints.web.exposure.exclude=env,loggers, or enable access control'
+    }
+  ]
 }
 
 function openHttpPort(settings: Settings): MtlsBypass[] {

@@ -1,7 +1,9 @@
 import { isWildcard } from '../../address.js'
+import { parseList } from '../formats.js'
+import { isEndpointName } from './actuator-access.js'
 import {
-  ACCESS_CONTROL_REMEDY,
   type ActiveProtections,
+  evaluateNeedsAccessControl,
   evaluateUnsupportedEncryption,
   evaluateUnsupportedLogin,
   isDisabledValue,
@@ -9,9 +11,15 @@ import {
   refuse,
   type SecurityRule,
   type SecuritySetting,
+  WITHOUT_ACCESS_CONTROL,
   warn
 } from './rule.js'
-import { ENABLE_GRPC_TLS_REMEDY, ENABLE_HTTPS_REMEDY, excludesTls12 } from './tls-settings.js'
+import { ENABLE_GRPC_TLS_REMEDY, ENABLE_HTTPS_REMEDY, excludesTls12, httpClientAuth } from './tls-settings.js'
+import { parseProxies, TRUST_PROXIES_REMEDY, trustedProxies } from './trusted-proxies.js'
+
+const UNKNOWN_ENDPOINT = warn(
+  'names an actuator endpoint that does not exist, so it restricts nothing. The endpoints are env, health, info, loggers, metrics and prometheus'
+)
 
 /** Rules for known properties that never have an effect, or that take effect only if another property is set. */
 export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
@@ -23,7 +31,8 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
       const isShared =
         /ssl(trustmanagerfile|clientcertprincipal|clientauth)$/.test(setting.id) &&
         !/^require$/i.test(setting.value)
-      if (protection.hasGrpcTls || (isShared && protection.hasHttps)) return undefined
+      if (protection.hasGrpcTls || (isShared && protection.hasHttps))
+ return evaluateClientCertificateSetting(setting, protection)
       return withoutTls(
         setting,
         protection.settings.isSet('axoniq.axonserver.ssl.enabled'),
@@ -34,16 +43,40 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
   },
   {
     keys: /^serverssl/,
-    evaluate: (setting, { hasHttps, settings }) =>
-      hasHttps
-        ? undefined
-        : withoutTls(setting, settings.isSet('server.ssl.enabled'), 'the HTTP port', ENABLE_HTTPS_REMEDY)
+    evaluate: (setting, protection) =>
+      protection.hasHttps
+        ? evaluateClientCertificateSetting(setting, protection)
+        : withoutTls(setting, protection.settings.isSet('server.ssl.enabled'), 'the HTTP port', ENABLE_HTTPS_REMEDY)
   },
   { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, evaluate: evaluateToken },
   {
     keys: /^axoniqaxonserverenterprise(ldap|oauth2)enabled$/,
     evaluate: ({ value }, protection) =>
       isDisabledValue(value) ? undefined : evaluateUnsupportedLogin(protection)
+  },
+  {
+    keys: /^axoniqaxonserverenterprise(ldap|oauth2)|^springsecurityoauth2/,
+    evaluate: ({ id }, { settings, hasAccessControl }) =>
+      hasAccessControl || settings.isSet(`axoniq.axonserver.enterprise.${id.includes('enterpriseldap') ? 'ldap' : 'oauth2'}.enabled`)
+        ? undefined
+        : WITHOUT_ACCESS_CONTROL
+  },
+  { keys: /^serverservletsession|^axoniqaxonserveraccesscontrolcachettl$/, evaluate: evaluateNeedsAccessControl },
+  {
+    keys: /^myelinhttpallowedhosts$/,
+    evaluate: ({ value }, { hasAccessControl, hasHttps }) =>
+      value !== '' && (hasAccessControl || hasHttps)
+        ? warn('has no effect: with access control or HTTPS, the HTTP port accepts every host name. Remove this property')
+        : undefined
+  },
+  {
+    keys: /^managementendpointswebexposureexclude$/,
+    evaluate: ({ value }) => (parseList(value).every(isEndpointName) ? undefined : UNKNOWN_ENDPOINT)
+  },
+  {
+    keys: /^managementendpoint(?!swebdiscovery|healthprobes)\w+(enabled|access)$/,
+    evaluate: ({ key, value }) =>
+      isEndpointName(key.split('.')[2]!) || /^(true|unrestricted)$/i.test(value) ? undefined : UNKNOWN_ENDPOINT
   },
   { keys: /^axoniqaxonserverexperimental\w*encrypt/, evaluate: evaluateUnsupportedEncryption },
   {
@@ -52,6 +85,28 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
       value.includes('${')
         ? refuse(
             'contains an unresolved placeholder, so files that may contain security settings would not be read. Define the variable, or give the placeholder a default'
+          )
+        : undefined
+  },
+  {
+    keys: /^servertomcatremoteip(internal|trusted)proxies$/,
+    evaluate: ({ value }, { settings }) => {
+      if (value === '') return undefined
+      if (parseProxies(value) === undefined)
+        return refuse(
+          'is neither a list of IP addresses and CIDR ranges, nor a regular expression for IP addresses. Write it as, for example, 10.0.0.7,10.1.0.0/16'
+        )
+      return trustedProxies(settings) === false
+        ? warn(`has no effect. ${TRUST_PROXIES_REMEDY}, or remove this property`)
+        : undefined
+    }
+  },
+  {
+    keys: /^serverforwardheadersstrategy$/,
+    evaluate: (_, { settings }) =>
+      trustedProxies(settings) === 'unlisted'
+        ? warn(
+            'is set, but no proxies are listed, so X-Forwarded-For is ignored and all users share the address of the proxy. List your proxies in server.tomcat.remoteip.internal-proxies'
           )
         : undefined
   },
@@ -96,14 +151,28 @@ function withoutTls(
   return warn(`has no effect because TLS is disabled on ${ports}. ${remedy}, or remove this property`)
 }
 
-function evaluateToken(
-  { value }: SecuritySetting,
-  { hasAccessControl }: ActiveProtections
+/** Evaluates a TLS setting for a port on which TLS is on. Some settings take effect only if the port requests client certificates. */
+function evaluateClientCertificateSetting(
+  setting: SecuritySetting,
+  protection: ActiveProtections
 ): RuleOutcome | undefined {
-  if (!hasAccessControl)
-    return warn(
-      `has no effect because access control is disabled, so anyone has full access. ${ACCESS_CONTROL_REMEDY}, or remove this property`
-    )
+  const { id, value } = setting
+  if (!/ssl(trustmanagerfile|trustcertificate|clientcertprincipal)$/.test(id) || isDisabledValue(value)) return undefined
+  const { settings, hasGrpcTls, hasHttps } = protection
+  const isForHttp = id.startsWith('server')
+  const isRequested =
+    (hasHttps && httpClientAuth(settings).mode !== 'none') ||
+    (hasGrpcTls && !isForHttp && settings.string('axoniq.axonserver.ssl.client-auth') !== 'none')
+  if (isRequested) return id.endsWith('principal') ? evaluateNeedsAccessControl(setting, protection) : undefined
+  const remedy = hasGrpcTls && !isForHttp ? 'axoniq.axonserver.ssl.client-auth=require' : 'server.ssl.client-auth=need'
+  return warn(`has no effect because clients are not asked for a certificate. Set ${remedy}, or remove this property`)
+}
+
+function evaluateToken(
+  { id, value }: SecuritySetting,
+  { hasAccessControl, settings }: ActiveProtections
+): RuleOutcome | undefined {
+  if (!hasAccessControl) return WITHOUT_ACCESS_CONTROL
   if (/^\$\{[^}]+\}$/.test(value))
     return refuse(
       'is an unresolved placeholder, so the placeholder text itself would become the token. Define the variable that it refers to'
@@ -111,6 +180,10 @@ function evaluateToken(
   if (/^(\{cipher\}|ENC\(.*\)$)/.test(value))
     return refuse(
       'is encrypted, and Myelin cannot decrypt it, so the ciphertext would become the token. Supply the plain token, for example in an environment variable'
+    )
+  if (/(admin|internal)token$/.test(id) && value === settings.string('axoniq.axonserver.accesscontrol.token'))
+    return warn(
+      'is the same as axoniq.axonserver.accesscontrol.token, so every application has the privileges that it grants. Use a different token'
     )
   return undefined
 }

@@ -38,6 +38,11 @@ const SWITCHES: readonly PropertyName[] = [
   'server.ssl.client-auth',
   'server.address',
   'management.server.address',
+  'myelin.grpc.bind-address',
+  'myelin.cluster.bind-address',
+  'management.endpoints.web.exposure.include',
+  'management.endpoints.web.exposure.exclude',
+  'management.endpoint.health.show-details',
   'spring.config.import'
 ]
 

@@ -47,7 +47,19 @@ export function isDisabledValue(value: string): boolean {
   return /^(|false|no|off|0|none|disabled)$/i.test(value)
 }
 
-export const ACCESS_CONTROL_REMEDY = 'Set axoniq.axonserver.accesscontrol.enabled=true'
+const ACCESS_CONTROL_REMEDY = 'Set axoniq.axonserver.accesscontrol.enabled=true'
+
+/** Evaluates a setting that takes effect only with access control. */
+export function evaluateNeedsAccessControl(
+  { value }: SecuritySetting,
+  { hasAccessControl }: ActiveProtections
+): RuleOutcome | undefined {
+  return hasAccessControl || isDisabledValue(value) ? undefined : WITHOUT_ACCESS_CONTROL
+}
+
+export const WITHOUT_ACCESS_CONTROL = warn(
+  `has no effect because access control is disabled, so anyone has full access. ${ACCESS_CONTROL_REMEDY}, or remove this property`
+)
 
 /** Evaluates a setting for an unsupported login method. Ignoring the setting is safe only if access control is enabled. */
 export function evaluateUnsupportedLogin({ hasAccessControl }: ActiveProtections): RuleOutcome {

@@ -3,6 +3,7 @@ import { suggestName } from '../suggestion.js'
 import { isEndpointAvailable } from './actuator-access.js'
 import {
   type ActiveProtections,
+  evaluateNeedsAccessControl,
   evaluateUnsupportedEncryption,
   evaluateUnsupportedLogin,
   isDisabledValue,
@@ -13,6 +14,7 @@ import {
   warn
 } from './rule.js'
 import { ENABLE_HTTPS_REMEDY, excludesTls12, httpClientAuth } from './tls-settings.js'
+import { TRUST_PROXIES_REMEDY } from './trusted-proxies.js'
 
 /** The prefixes of Myelin's own properties and of Spring's gRPC servers. */
 const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'
@@ -142,9 +144,10 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
 
   // Logins and sessions
   {
-    keys: /^springsecurity(filter|oauth2client)|^axoniqaxonserverenterprise(ldap|oauth2)/,
+    keys: /^springsecurityfilter|^axoniqaxonserverenterprise(ldap|oauth2)/,
     evaluate: () => undefined
   },
+  { keys: /^springsecurityoauth2client|^springldap/, evaluate: evaluateNeedsAccessControl },
   {
     keys: /^springsecurity|^security(basic|user|oauth2)/,
     evaluate: ({ value }, protection) =>
@@ -160,13 +163,28 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
         : undefined
   },
   {
-    keys: /^servertomcat(remoteip)?(internal|trusted)proxies$/,
-    evaluate: ({ value }, { settings }) =>
-      value === '.*' || settings.string('server.forward-headers-strategy') === 'none'
+    keys: /^servertomcat(remoteip)?(remoteip|protocol)header$/,
+    evaluate: ({ value }, { settings }) => {
+      if (settings.string('server.forward-headers-strategy') === 'none')
+        return value === '' ? undefined : warn(`has no effect. ${TRUST_PROXIES_REMEDY}, or remove this property`)
+      return /^(x-forwarded-(for|proto))?$/i.test(value)
         ? undefined
         : refuse(
-            'is not supported: X-Forwarded headers are trusted from every private address. Make sure that only your proxy can reach the HTTP port, then remove this property. Alternatively, set server.forward-headers-strategy=none'
+            'is not supported: Myelin reads only X-Forwarded-For and X-Forwarded-Proto, which a client could forge. Have the proxy overwrite those headers, and remove this property'
           )
+    }
+  },
+
+  // Settings that ask for no more than Myelin always does
+  {
+    keys: /^serverservletsessioncookie(httponly|samesite)$|^servererrorinclude(stacktrace|exception)$|^managementendpoints(jmx|webcors)/,
+    evaluate: () => undefined
+  },
+
+  // The other namespaces in which Spring Boot restricts, limits, hides or logs HTTP access, including those of its version 1
+  {
+    keys: /^server(tomcat|jetty|undertow|netty|(servlet)?session|max|errorinclude|useforwardheaders)|^management(endpoint|server|security|(port|address|contextpath)$|metricsenable|healthdefaults)|^endpoints|^security(headers|enablecsrf|sessions|require)|^spring(doc\w*enabled?$|session|mainwebapplicationtype)/,
+    evaluate: () => UNUSED
   },
 
   // Unknown keys in Myelin's own namespaces
