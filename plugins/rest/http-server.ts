@@ -1,7 +1,13 @@
 // The only file that uses Fastify. It mounts the routes, and defines the order of the steps that every request passes through.
 
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
-import { type Clock, type Logger, reasonOf, systemClock, type TrustedProxies } from '../../src/kernel/index.js'
+import {
+  type Clock,
+  type Logger,
+  reasonOf,
+  systemClock,
+  type TrustedProxies
+} from '../../src/kernel/index.js'
 import {
   ALL_RIGHTS,
   type HttpResponse,

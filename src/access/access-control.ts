@@ -169,7 +169,8 @@ export class AccessControl implements AccessGate {
       // Check again after waiting; otherwise an attacker could test many names concurrently.
       this.#rejectIfThrottled(this.#throttle.sprayWaitMs(source), name, from)
       isCorrect = isVerified || external !== undefined
-      if (!isCorrect) throw this.#reject('wrong password', { user: name, from }, 'Invalid user name or password')
+      if (!isCorrect)
+        throw this.#reject('wrong password', { user: name, from }, 'Invalid user name or password')
       if (isVerified) this.#passwordCache.add(sourceKey(source), password, user!.shown!)
       this.options.audit.info({ from }, `[${name}] logged in`)
       return external ?? user!

@@ -30,7 +30,9 @@ function setUp() {
       {
         name: 'directory',
         authenticate: ({ user, password }) =>
-          user?.trim().toLowerCase() === 'bob' && password === 'secret' ? { name: 'bob', roles: [] } : undefined
+          user?.trim().toLowerCase() === 'bob' && password === 'secret'
+            ? { name: 'bob', roles: [] }
+            : undefined
       }
     ],
     loginTtlMs: 30_000,
@@ -54,18 +56,22 @@ function setUp() {
   return { control, clock, passwords, login, repeat }
 }
 
-const count = (results: readonly string[], wanted: string) => results.filter(result => result === wanted).length
+const count = (results: readonly string[], wanted: string) =>
+  results.filter(result => result === wanted).length
 
-t.test('any number of addresses get fewer than 100 guesses per hour, whether or not the user exists', async t => {
-  const [known, unknown] = await Promise.all(
-    ['ann', 'nobody'].map(name => {
-      const { login, repeat } = setUp()
-      return repeat(HOUR_MS, 5000, i => login(name, `guess ${i}`))
-    })
-  )
-  t.equal(count(known!, 'wrong password'), 91)
-  t.same(unknown, known)
-})
+t.test(
+  'any number of addresses get fewer than 100 guesses per hour, whether or not the user exists',
+  async t => {
+    const [known, unknown] = await Promise.all(
+      ['ann', 'nobody'].map(name => {
+        const { login, repeat } = setUp()
+        return repeat(HOUR_MS, 5000, i => login(name, `guess ${i}`))
+      })
+    )
+    t.equal(count(known!, 'wrong password'), 91)
+    t.same(unknown, known)
+  }
+)
 
 t.test('the spellings of a name share one budget', async t => {
   const { login, repeat } = setUp()
@@ -102,20 +108,23 @@ t.test("the user's own logins do not give an attacker more guesses", async t => 
   }
 })
 
-t.test('an attack delays neither a familiar address nor a session, and others only while it lasts', async t => {
-  const { control, login, repeat, clock } = setUp()
-  const session = await control.login('ann', 'secret', HOME)
-  const own = await repeat(HOUR_MS, 5000, async i => {
-    await login('ann', `guess ${i}`)
-    return login('ann', 'secret', HOME)
-  })
-  t.same([...new Set(own)], ['ok'])
-  t.ok(control.may(session, 'AUTHENTICATED', undefined))
-  await login('ann', 'one more guess')
-  t.equal(await login('ann', 'secret'), 'too many attempts')
-  clock.advance(45_000)
-  t.equal(await login('ann', 'secret'), 'ok')
-})
+t.test(
+  'an attack delays neither a familiar address nor a session, and others only while it lasts',
+  async t => {
+    const { control, login, repeat, clock } = setUp()
+    const session = await control.login('ann', 'secret', HOME)
+    const own = await repeat(HOUR_MS, 5000, async i => {
+      await login('ann', `guess ${i}`)
+      return login('ann', 'secret', HOME)
+    })
+    t.same([...new Set(own)], ['ok'])
+    t.ok(control.may(session, 'AUTHENTICATED', undefined))
+    await login('ann', 'one more guess')
+    t.equal(await login('ann', 'secret'), 'too many attempts')
+    clock.advance(45_000)
+    t.equal(await login('ann', 'secret'), 'ok')
+  }
+)
 
 t.test('an attacker with one address never delays the user at another', async t => {
   const { login, repeat } = setUp()

@@ -51,7 +51,10 @@ t.test('only a listed proxy can report the address of a caller', async t => {
     await inject(app, { method: 'POST', url: '/', headers })
     return /from=(\S+) /.exec(lines[0]!)?.[1]
   }
-  const [internal, trusted] = ['server.tomcat.remoteip.internal-proxies', 'server.tomcat.remoteip.trusted-proxies']
+  const [internal, trusted] = [
+    'server.tomcat.remoteip.internal-proxies',
+    'server.tomcat.remoteip.trusted-proxies'
+  ]
   t.equal(await addressWith({}), '127.0.0.1', 'no proxy is listed')
   t.equal(await addressWith({ [internal]: '10.0.0.0/8' }), '127.0.0.1', 'the sender is not listed')
   t.equal(await addressWith({ [internal]: '127.0.0.1, 10.0.0.0/8' }), 'fd00::2')

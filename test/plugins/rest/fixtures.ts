@@ -11,7 +11,7 @@ const server = {
   product: 'Product',
   version: '1.2.3',
   contextPath: '',
-  trustProxy: false,
+  trustProxy: false as const,
   log: silentLogger
 }
 

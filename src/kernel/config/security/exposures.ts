@@ -40,7 +40,8 @@ function openGrpcPort(settings: Settings): MtlsBypass[] {
   return [
     {
       title: 'The gRPC port accepts clients without a certificate, although the HTTP port requires one',
-      meaning: 'Anyone who can reach the gRPC port can read and append events and administer the cluster, bypassing mutual TLS',
+      meaning:
+        'Anyone who can reach the gRPC port can read and append events and administer the cluster, bypassing mutual TLS',
       remedy:
         'Set axoniq.axonserver.ssl.enabled=true and axoniq.axonserver.ssl.client-auth=require, or enable access control'
     }
@@ -58,7 +59,8 @@ function openActuatorPort(settings: Settings): MtlsBypass[] {
   if (!isOpen) return []
   return [
     {
-      title: 'The actuator port serves env and loggers to clients without a certificate, although the HTTP port requires one',
+      title:
+        'The actuator port serves env and loggers to clients without a certificate, although the HTTP port requires one',
       meaning: 'Anyone who can reach the actuator port can read the configuration or turn off the audit log',
       remedy: 'Set management.endpoints.web.exposure.exclude=env,loggers, or enable access control'
     }

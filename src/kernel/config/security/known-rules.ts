@@ -32,7 +32,7 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
         /ssl(trustmanagerfile|clientcertprincipal|clientauth)$/.test(setting.id) &&
         !/^require$/i.test(setting.value)
       if (protection.hasGrpcTls || (isShared && protection.hasHttps))
- return evaluateClientCertificateSetting(setting, protection)
+        return evaluateClientCertificateSetting(setting, protection)
       return withoutTls(
         setting,
         protection.settings.isSet('axoniq.axonserver.ssl.enabled'),
@@ -46,7 +46,12 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
     evaluate: (setting, protection) =>
       protection.hasHttps
         ? evaluateClientCertificateSetting(setting, protection)
-        : withoutTls(setting, protection.settings.isSet('server.ssl.enabled'), 'the HTTP port', ENABLE_HTTPS_REMEDY)
+        : withoutTls(
+            setting,
+            protection.settings.isSet('server.ssl.enabled'),
+            'the HTTP port',
+            ENABLE_HTTPS_REMEDY
+          )
   },
   { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, evaluate: evaluateToken },
   {
@@ -57,16 +62,24 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
   {
     keys: /^axoniqaxonserverenterprise(ldap|oauth2)|^springsecurityoauth2/,
     evaluate: ({ id }, { settings, hasAccessControl }) =>
-      hasAccessControl || settings.isSet(`axoniq.axonserver.enterprise.${id.includes('enterpriseldap') ? 'ldap' : 'oauth2'}.enabled`)
+      hasAccessControl ||
+      settings.isSet(
+        `axoniq.axonserver.enterprise.${id.includes('enterpriseldap') ? 'ldap' : 'oauth2'}.enabled`
+      )
         ? undefined
         : WITHOUT_ACCESS_CONTROL
   },
-  { keys: /^serverservletsession|^axoniqaxonserveraccesscontrolcachettl$/, evaluate: evaluateNeedsAccessControl },
+  {
+    keys: /^serverservletsession|^axoniqaxonserveraccesscontrolcachettl$/,
+    evaluate: evaluateNeedsAccessControl
+  },
   {
     keys: /^myelinhttpallowedhosts$/,
     evaluate: ({ value }, { hasAccessControl, hasHttps }) =>
       value !== '' && (hasAccessControl || hasHttps)
-        ? warn('has no effect: with access control or HTTPS, the HTTP port accepts every host name. Remove this property')
+        ? warn(
+            'has no effect: with access control or HTTPS, the HTTP port accepts every host name. Remove this property'
+          )
         : undefined
   },
   {
@@ -76,7 +89,9 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
   {
     keys: /^managementendpoint(?!swebdiscovery|healthprobes)\w+(enabled|access)$/,
     evaluate: ({ key, value }) =>
-      isEndpointName(key.split('.')[2]!) || /^(true|unrestricted)$/i.test(value) ? undefined : UNKNOWN_ENDPOINT
+      isEndpointName(key.split('.')[2]!) || /^(true|unrestricted)$/i.test(value)
+        ? undefined
+        : UNKNOWN_ENDPOINT
   },
   { keys: /^axoniqaxonserverexperimental\w*encrypt/, evaluate: evaluateUnsupportedEncryption },
   {
@@ -157,15 +172,20 @@ function evaluateClientCertificateSetting(
   protection: ActiveProtections
 ): RuleOutcome | undefined {
   const { id, value } = setting
-  if (!/ssl(trustmanagerfile|trustcertificate|clientcertprincipal)$/.test(id) || isDisabledValue(value)) return undefined
+  if (!/ssl(trustmanagerfile|trustcertificate|clientcertprincipal)$/.test(id) || isDisabledValue(value))
+    return undefined
   const { settings, hasGrpcTls, hasHttps } = protection
   const isForHttp = id.startsWith('server')
   const isRequested =
     (hasHttps && httpClientAuth(settings).mode !== 'none') ||
     (hasGrpcTls && !isForHttp && settings.string('axoniq.axonserver.ssl.client-auth') !== 'none')
-  if (isRequested) return id.endsWith('principal') ? evaluateNeedsAccessControl(setting, protection) : undefined
-  const remedy = hasGrpcTls && !isForHttp ? 'axoniq.axonserver.ssl.client-auth=require' : 'server.ssl.client-auth=need'
-  return warn(`has no effect because clients are not asked for a certificate. Set ${remedy}, or remove this property`)
+  if (isRequested)
+    return id.endsWith('principal') ? evaluateNeedsAccessControl(setting, protection) : undefined
+  const remedy =
+    hasGrpcTls && !isForHttp ? 'axoniq.axonserver.ssl.client-auth=require' : 'server.ssl.client-auth=need'
+  return warn(
+    `has no effect because clients are not asked for a certificate. Set ${remedy}, or remove this property`
+  )
 }
 
 function evaluateToken(

@@ -7,7 +7,8 @@ type AddressMatcher = (address: string) => boolean
 /** False if forwarded headers are disabled, `unlisted` if they are enabled but no proxy is listed, and otherwise a test for an address. */
 export type TrustedProxies = false | 'unlisted' | AddressMatcher
 
-export const TRUST_PROXIES_REMEDY = 'To trust the headers of a proxy, set server.forward-headers-strategy=native'
+export const TRUST_PROXIES_REMEDY =
+  'To trust the headers of a proxy, set server.forward-headers-strategy=native'
 
 /** Reads which proxies may report a client's address, scheme and host. */
 export function trustedProxies(settings: Settings): TrustedProxies {
@@ -24,17 +25,22 @@ export function trustedProxies(settings: Settings): TrustedProxies {
 export function parseProxies(text: string): AddressMatcher | undefined {
   const matches = parseRanges(text) ?? parsePattern(text)
   // The address can be any text from `X-Forwarded-For`. `process` converts an IPv4-mapped address to IPv4.
-  return matches && (address => isIP(address) !== 0 && ipaddr.isValid(address) && matches(ipaddr.process(address)))
+  return (
+    matches && (address => isIP(address) !== 0 && ipaddr.isValid(address) && matches(ipaddr.process(address)))
+  )
 }
 
 type Address = ipaddr.IPv4 | ipaddr.IPv6
 
 function parseRanges(text: string): ((address: Address) => boolean) | undefined {
   const entries = text.split(',').map(entry => entry.trim())
-  const ranges = entries.map(entry => (entry.includes('/') ? entry : `${entry}/${isIP(entry) === 4 ? 32 : 128}`))
+  const ranges = entries.map(entry =>
+    entry.includes('/') ? entry : `${entry}/${isIP(entry) === 4 ? 32 : 128}`
+  )
   if (!ranges.every(range => isIP(range.split('/')[0]!) !== 0 && ipaddr.isValidCIDR(range))) return undefined
   const parsed = ranges.map(range => ipaddr.parseCIDR(range))
-  return address => parsed.some(([network, bits]) => network.kind() === address.kind() && address.match(network, bits))
+  return address =>
+    parsed.some(([network, bits]) => network.kind() === address.kind() && address.match(network, bits))
 }
 
 function parsePattern(text: string): ((address: Address) => boolean) | undefined {

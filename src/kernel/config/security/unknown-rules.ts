@@ -166,7 +166,9 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
     keys: /^servertomcat(remoteip)?(remoteip|protocol)header$/,
     evaluate: ({ value }, { settings }) => {
       if (settings.string('server.forward-headers-strategy') === 'none')
-        return value === '' ? undefined : warn(`has no effect. ${TRUST_PROXIES_REMEDY}, or remove this property`)
+        return value === ''
+          ? undefined
+          : warn(`has no effect. ${TRUST_PROXIES_REMEDY}, or remove this property`)
       return /^(x-forwarded-(for|proto))?$/i.test(value)
         ? undefined
         : refuse(
