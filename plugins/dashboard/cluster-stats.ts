@@ -1,7 +1,7 @@
 import { type ProcessorStatus, processorOverview, processorWarnings } from '../../src/messaging/index.js'
 import type { EventPosition, NodeStats } from './node-stats.js'
-import type { Client, ConnectionStats, Handler, Processor, StoreStats } from './state.js'
-import { sumConnections, sumHandlers } from './sums.js'
+import type { Client, ConnectionStats, FailedMessages, Handler, Processor, StoreStats } from './state.js'
+import { sumConnections, sumFailures, sumHandlers } from './sums.js'
 
 /** The combined stats of all nodes that responded, before they are filtered by a user's permissions. */
 export interface ClusterStats {
@@ -11,6 +11,7 @@ export interface ClusterStats {
   readonly clients: readonly Client[]
   readonly connections: readonly ConnectionStats[]
   readonly handlers: readonly Handler[]
+  readonly failures: readonly FailedMessages[]
   readonly processors: readonly Processor[]
 }
 
@@ -44,6 +45,7 @@ export function combineStats(
       .sort((one, other) => (one.id + one.context < other.id + other.context ? -1 : 1)),
     connections: sumConnections(nodes.flatMap(node => node.connections)).filter(row => row.instances > 0),
     handlers: sumHandlers(nodes.flatMap(node => node.handlers)).filter(row => row.instances > 0),
+    failures: sumFailures(nodes.flatMap(node => node.failures ?? [])),
     processors: processors.sort((one, other) =>
       one.name + one.context < other.name + other.context ? -1 : 1
     )

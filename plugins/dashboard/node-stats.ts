@@ -8,6 +8,7 @@ import { RateTracker } from './rate-tracker.js'
 import type {
   Client,
   ConnectionStats,
+  FailedMessages,
   Handler,
   NodeProcess,
   PersistentStreamSummary,
@@ -25,6 +26,7 @@ export interface NodeStats {
   readonly clients: readonly Client[]
   readonly connections: readonly ConnectionStats[]
   readonly handlers: readonly Handler[]
+  readonly failures?: readonly FailedMessages[]
   readonly stores: readonly StoreStats[]
   readonly streams?: readonly PersistentStreamSummary[]
   readonly transformations?: readonly TransformationSummary[]
@@ -79,6 +81,9 @@ export function createNodeStatsReader(sources: StatsSources) {
         plugins: info.plugins.map(({ name }) => name)
       },
       ...messages.read(),
+      failures: [messaging.commands, messaging.queries].flatMap(({ stats }) => [
+        ...stats.failuresByName.rows()
+      ]),
       stores: eventStore.stores().map(store => ({
         context: store.name,
         firstToken: store.firstToken(),

@@ -8,9 +8,17 @@ import type {
   TransformationRow,
   TransformationSummary
 } from '../../src/eventstore/features/transformations/transformation-summary.js'
+import type { FailedMessages } from '../../src/messaging/handlers/failed-messages.js'
 import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
 
-export type { Finding, PersistentStreamSummary, ProcessorWarning, Severity, TransformationRow }
+export type {
+  FailedMessages,
+  Finding,
+  PersistentStreamSummary,
+  ProcessorWarning,
+  Severity,
+  TransformationRow
+}
 
 /** Everything that the dashboard shows to one user at one moment. */
 export interface State {
@@ -31,11 +39,12 @@ export interface State {
   readonly groups: readonly Group[]
   readonly connections: readonly ConnectionStats[]
   readonly processors: readonly Processor[]
-  /** The potentially long lists of clients, handlers and persistent streams. Present only if the dashboard requested them. */
+  /** The potentially long lists of clients, handlers, failures and persistent streams. Present only on request. */
   readonly details:
     | {
         readonly clients: readonly Client[]
         readonly handlers: readonly Handler[]
+        readonly failures: readonly FailedMessages[]
         readonly streams: readonly PersistentStreamSummary[]
       }
     | undefined

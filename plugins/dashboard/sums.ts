@@ -1,5 +1,5 @@
 import { groupBy } from '../../src/kernel/index.js'
-import type { ConnectionStats, Handler } from './state.js'
+import type { ConnectionStats, FailedMessages, Handler } from './state.js'
 
 /** Sums the rows that have the same application, context and node. */
 export function sumConnections(rows: readonly ConnectionStats[]): ConnectionStats[] {
@@ -31,6 +31,15 @@ export function sumHandlers(rows: readonly Handler[]): Handler[] {
       totalMs: one.totalMs + other.totalMs,
       p99Ms: Math.max(one.p99Ms, other.p99Ms)
     })
+  )
+}
+
+/** Sums the rows that have the same message name, kind, reason and context, and keeps the latest error. */
+export function sumFailures(rows: readonly FailedMessages[]): FailedMessages[] {
+  return combine(
+    rows,
+    row => `${row.name}\n${row.kind}\n${row.reason}\n${row.context}`,
+    (one, other) => ({ ...(one.lastAtMs < other.lastAtMs ? other : one), count: one.count + other.count })
   )
 }
 

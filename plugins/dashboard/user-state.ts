@@ -32,6 +32,7 @@ export function buildUserState(
   const isVisible = ({ context }: { context: string }) => visible.has(context)
   const details = () => ({
     clients: stats.clients.filter(isVisible),
+    failures: stats.failures.filter(isVisible),
     streams: contexts
       .filter(({ context }) => rights.may(context, 'LIST_PERSISTENT_STREAMS'))
       .flatMap(

@@ -21,7 +21,7 @@ import {
 } from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
 import { GrpcService, MemoryQuota, messageBytesMax, RestRouteFactory } from '../../src/wire/grpc/index.js'
-import { createInterceptorChains } from '../../src/wire/index.js'
+import { createInterceptorChains, InterceptorRejections } from '../../src/wire/index.js'
 import { readDcbOptions, registerDcb } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
@@ -46,6 +46,8 @@ export default definePlugin({
   register: ({ services, settings }) => {
     const budget = new MemoryQuota(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()
+    const rejections = new InterceptorRejections()
+    services.add(MetricsSource, () => rejections)
     services.bind(EventStoreToken, bound =>
       assembleEventStore(
         { ...optionsOf(settings), streams: readStreamOptions(settings, bound) },
@@ -61,7 +63,7 @@ export default definePlugin({
         budget,
         readLimits,
         limits: limitsOf(settings),
-        interception: createInterceptorChains(bound, settings),
+        interception: createInterceptorChains(bound, settings, rejections),
         messageBytesMax: messageBytesMax(settings)
       }),
       addContextMetrics: metrics =>

@@ -1,13 +1,14 @@
 import type { CommandRouter, HandlerStream } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type InterceptorChains } from '../../src/wire/index.js'
+import { decodeMessage, type InterceptorChains, messageSchema } from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
-import { interceptCommand } from './interception.js'
+import { RequestIntake } from './request-intake.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** The command-specific details of the handler protocol. Field numbers are from `CommandProviderOutbound` in command.proto. */
 const PROTOCOL: HandlerProtocol<HandlerStream> = {
+  schema: messageSchema('command.CommandProviderOutbound'),
   fields: { ack: 5, instructionId: 6, outboundAck: 1 },
   decodeSubscription: bytes => {
     const { command, ...request } = decodeMessage(CommandSubscription, bytes)
@@ -21,6 +22,7 @@ export function commandService(
   options: ServeHandlerOptions,
   interception: InterceptorChains = {}
 ): GrpcService {
+  const intake = new RequestIntake('command', commands, interception.command)
   return {
     methods: [
       {
@@ -34,10 +36,11 @@ export function commandService(
         kind: 'unary',
         operation: 'DISPATCH_COMMAND',
         handle: (received, call) => {
-          const command = interceptCommand(received, call, interception.command)
-          if (command === undefined) return
-          const pending = commands.dispatch(call.context, command, response => call.reply(response))
-          if (pending !== undefined) call.onCancel(() => commands.abandon(pending))
+          const refusal = intake.submit(received, call, command => {
+            const pending = commands.dispatch(call.context, command, response => call.reply(response))
+            if (pending !== undefined) call.onCancel(() => commands.abandon(pending))
+          })
+          if (refusal !== undefined) call.reply(refusal)
         }
       }
     ]

@@ -1,7 +1,7 @@
 import type { ClientRegistrationRequest, HandlerStream } from '../../src/messaging/index.js'
 import { FlowControl } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage } from '../../src/wire/index.js'
+import { decodeMessage, type MessageSchema, peekField } from '../../src/wire/index.js'
 import {
   type InstructionFieldNumbers,
   InstructionStream,
@@ -14,11 +14,15 @@ const FIELDS = { subscribe: 1, unsubscribe: 2, flowControl: 3, response: 4 }
 
 /** The differences between the `OpenStream` rpcs of command handlers and query handlers. */
 export interface HandlerProtocol<S> {
+  /** The schema of the messages that the handler sends. */
+  readonly schema: MessageSchema
   readonly fields: InstructionFieldNumbers
   /** Decodes a `CommandSubscription` or a `QuerySubscription`. */
   decodeSubscription(bytes: Buffer): ClientRegistrationRequest
   /** Processes an instruction that only this kind of handler sends. Returns false if the field is unknown. */
   processOther?(stream: S, field: number, request: Buffer): boolean
+  /** Like `refuse` in `InstructionStreamOptions`, for the instructions that only this kind of handler sends. */
+  refuseOther?(stream: S, message: Buffer, error: unknown): void
 }
 
 export type ServeHandlerOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log'>
@@ -30,7 +34,7 @@ export function serveHandler<S extends HandlerStream>(
   protocol: HandlerProtocol<S>,
   { nodeName, log }: ServeHandlerOptions
 ): StreamListener {
-  const { fields } = protocol
+  const { schema, fields } = protocol
   const process = (field: number, request: Buffer, retained: RegistrationMemoryTracker): boolean => {
     switch (field) {
       case FIELDS.response:
@@ -60,6 +64,11 @@ export function serveHandler<S extends HandlerStream>(
         return field === fields.ack || protocol.processOther?.(stream, field, request) === true
     }
   }
+  const refuse = (message: Buffer, error: unknown) => {
+    const response = peekField(message, FIELDS.response)
+    if (response.length > 0) stream.refuseResponse(response, error)
+    else protocol.refuseOther?.(stream, message, error)
+  }
   const sender = `${stream.kind} handler`
-  return new InstructionStream({ call, stream, fields, nodeName, log, sender, process })
+  return new InstructionStream({ call, stream, schema, fields, nodeName, log, sender, process, refuse })
 }

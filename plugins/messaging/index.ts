@@ -10,7 +10,7 @@ import {
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
-import { createInterceptorChains, HttpRoutes } from '../../src/wire/index.js'
+import { createInterceptorChains, HttpRoutes, InterceptorRejections } from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -36,6 +36,8 @@ export default definePlugin({
   optional: [NodeCalls],
   extends: [GrpcService, HttpRoutes, NodeService, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
+    const rejections = new InterceptorRejections()
+    services.add(MetricsSource, () => rejections)
     services.bind(MessagingToken, bound => {
       const messaging = new Messaging(messagingOptions(settings), {
         clock: bound.get(Clock),
@@ -52,7 +54,7 @@ export default definePlugin({
       commandService(
         bound.get(MessagingToken).commands,
         serveOptions(bound),
-        createInterceptorChains(bound, settings)
+        createInterceptorChains(bound, settings, rejections)
       )
     )
     services.add(GrpcService, bound => platformService(bound.get(MessagingToken), serveOptions(bound).log))
@@ -60,7 +62,7 @@ export default definePlugin({
       queryService(
         bound.get(MessagingToken).queries,
         serveOptions(bound),
-        createInterceptorChains(bound, settings)
+        createInterceptorChains(bound, settings, rejections)
       )
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))

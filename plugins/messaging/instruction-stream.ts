@@ -1,7 +1,15 @@
 import type { Logger } from '../../src/kernel/index.js'
+import { checkName, peekName } from '../../src/messaging/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, MalformedMessageError, ServerError, scanEnvelope } from '../../src/wire/index.js'
+import {
+  decodeMessage,
+  MalformedMessageError,
+  type MessageSchema,
+  ServerError,
+  scanEnvelope,
+  validateMessage
+} from '../../src/wire/index.js'
 import { InstructionAcks } from './instruction-acks.js'
 import { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
@@ -29,6 +37,8 @@ export interface InstructionFieldNumbers {
 export interface InstructionStreamOptions {
   readonly call: StreamCall
   readonly stream: ClientStream
+  /** The schema of the messages that the client sends. */
+  readonly schema: MessageSchema
   readonly fields: InstructionFieldNumbers
   readonly nodeName: string
   readonly log: Logger
@@ -36,6 +46,8 @@ export interface InstructionStreamOptions {
   readonly sender: string
   /** Processes the `oneof` member with the number `field`. Returns false if the field is unknown. */
   readonly process: (field: number, request: Buffer, retained: RegistrationMemoryTracker) => boolean
+  /** Called instead of `process` for a message that is invalid. */
+  readonly refuse?: (message: Buffer, error: unknown) => void
 }
 
 /** Receives and acknowledges the instructions on a command, query or platform stream. */
@@ -52,14 +64,18 @@ export class InstructionStream implements StreamListener {
 
   /** Processes one message. An error affects only that message, and the stream stays open. */
   onMessage(message: Buffer): void {
-    let id = ''
+    const { schema, fields, refuse } = this.options
+    let isValid = false
     try {
-      const { field, start, end, instructionId } = scanEnvelope(message, this.options.fields.instructionId)
-      id = instructionId
-      this.#receive(field, message.subarray(start, end), id)
+      validateMessage(message, schema)
+      const { field, start, end, instructionId } = scanEnvelope(message, fields.instructionId)
+      checkName('instruction id', instructionId)
+      isValid = true
+      this.#receive(field, message.subarray(start, end), instructionId)
     } catch (error) {
       this.#logError(error)
-      this.#acks.failed(id, error)
+      this.#acks.failed(peekName(message, fields.instructionId), error)
+      if (!isValid) refuse?.(message, error)
     }
   }
 

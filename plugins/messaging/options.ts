@@ -2,7 +2,7 @@ import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { type Logger, nodeIdentity, type Services, type Settings } from '../../src/kernel/index.js'
 import type { MessagingNode, MessagingOptions, PeerOptions } from '../../src/messaging/index.js'
-import { GrpcEndpoint } from '../../src/wire/grpc/index.js'
+import { GrpcEndpoint, messageBytesMax } from '../../src/wire/grpc/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const GIBIBYTE = 1024 ** 3
@@ -14,6 +14,7 @@ export function messagingOptions(settings: Settings): MessagingOptions {
   const scanIntervalMs = settings.number(`${PREFIX}.cache-close-rate`)
   const contextLimit = settings.number(`${PREFIX}.messages.context-buffer-limit`)
   const common = {
+    messageBytesMax: messageBytesMax(settings),
     scanIntervalMs,
     inProgressPerContextMax: contextLimit < 0 ? Number.POSITIVE_INFINITY : contextLimit,
     heldBytesMax: settings.number('myelin.messaging.held-bytes-max')

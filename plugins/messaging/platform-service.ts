@@ -3,11 +3,12 @@ import type { ClientSession, Messaging } from '../../src/messaging/index.js'
 import { InstructionAck, InstructionResult } from '../../src/wire/generated/common.js'
 import { ClientIdentification, EventProcessorInfo, PlatformInfo } from '../../src/wire/generated/control.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, messageSchema } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 import type { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
+const INSTRUCTION_SCHEMA = messageSchema('control.PlatformInboundInstruction')
 /** Field numbers of `PlatformInboundInstruction` in control.proto. `outboundAck` is `PlatformOutboundInstruction.ack`. */
 const FIELDS = {
   register: 1,
@@ -68,6 +69,7 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
   return new InstructionStream({
     call,
     stream: session,
+    schema: INSTRUCTION_SCHEMA,
     fields: FIELDS,
     nodeName: node.name,
     log,

@@ -1,14 +1,15 @@
 import type { LocalCallerQuery, QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
 import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type InterceptorChain, type InterceptorChains } from '../../src/wire/index.js'
+import { decodeMessage, type InterceptorChains, messageSchema, peekField } from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
-import { interceptQuery, interceptSubscription } from './interception.js'
+import { RequestIntake } from './request-intake.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
 /** Field numbers of `QueryProviderOutbound` in query.proto. `outboundAck` is `QueryProviderInbound.ack`. */
 const FIELDS = { queryComplete: 5, subscriptionQueryResponse: 6, ack: 7, instructionId: 8, outboundAck: 1 }
 const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
+  schema: messageSchema('query.QueryProviderOutbound'),
   fields: FIELDS,
   decodeSubscription: bytes => {
     const { query, ...request } = decodeMessage(QuerySubscription, bytes)
@@ -19,6 +20,10 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
     else if (field === FIELDS.subscriptionQueryResponse) stream.respondSubscription(request)
     else return false
     return true
+  },
+  refuseOther: (stream, message, error) => {
+    const response = peekField(message, FIELDS.subscriptionQueryResponse)
+    if (response.length > 0) stream.refuseSubscriptionResponse(response, error)
   }
 }
 
@@ -28,6 +33,12 @@ export function queryService(
   options: ServeHandlerOptions,
   interception: InterceptorChains = {}
 ): GrpcService {
+  const queryIntake = new RequestIntake('query', queries, interception.query)
+  const subscriptionIntake = new RequestIntake(
+    'subscription_query',
+    queries,
+    interception.subscriptionRequest
+  )
   return {
     methods: [
       {
@@ -40,18 +51,14 @@ export function queryService(
         path: `${SERVICE}/Query`,
         kind: 'serverStream',
         operation: 'DISPATCH_QUERY',
-        open: call => new QueryCall(call, queries, interception.query)
+        open: call => new QueryCall(call, queries, queryIntake)
       },
       {
         path: `${SERVICE}/Subscription`,
         kind: 'bidiStream',
         operation: 'DISPATCH_SUBSCRIPTION_QUERY',
         open: call =>
-          interceptSubscription(
-            queries.openSubscription(call.context, call, clientIdOf(call)),
-            call,
-            interception.subscriptionRequest
-          )
+          subscriptionIntake.wrap(queries.openSubscription(call.context, call, clientIdOf(call)), call)
       }
     ]
   }
@@ -72,14 +79,17 @@ class QueryCall implements StreamListener {
   constructor(
     private readonly call: StreamCall,
     private readonly queries: QueryRouter,
-    private readonly intercept: InterceptorChain | undefined
+    private readonly intake: RequestIntake
   ) {}
 
   onMessage(received: Buffer): void {
     try {
-      const request = interceptQuery(received, this.call, this.intercept)
-      if (request === undefined) return
-      this.#query = this.queries.query(this.call.context, request, this.call, clientIdOf(this.call))
+      const refusal = this.intake.submit(received, this.call, request => {
+        this.#query = this.queries.query(this.call.context, request, this.call, clientIdOf(this.call))
+      })
+      if (refusal === undefined) return
+      this.call.write(refusal)
+      this.call.end()
     } catch (error) {
       this.call.fail(error)
     }

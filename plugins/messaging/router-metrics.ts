@@ -2,6 +2,7 @@ import {
   counter,
   gauge,
   groupBy,
+  histogram,
   type Measurement,
   type MetricsSource,
   rateGauges,
@@ -40,6 +41,8 @@ export function commandMetrics(commands: CommandRouter, withLegacyNames: boolean
   return {
     *measurements() {
       yield* currentMetrics(commands, COMMAND_TERMS)
+      for (const [context, latencies] of commands.stats.latencies)
+        yield histogram('myelin.command.duration', COMMAND_TERMS.durationHelp, latencies, { context })
       yield counter(
         'myelin.commands.rerouted',
         'Commands rerouted to another handler',
@@ -55,6 +58,8 @@ export function queryMetrics(queries: QueryRouter, withLegacyNames: boolean): Me
   return {
     *measurements() {
       yield* currentMetrics(queries, QUERY_TERMS)
+      for (const [context, latencies] of queries.stats.latencies)
+        yield histogram('myelin.query.duration', QUERY_TERMS.durationHelp, latencies, { context })
       yield* responseTimes(queries)
       yield* subscriptionMetrics(queries)
       let dropped = 0
@@ -91,6 +96,10 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
       count,
       { code }
     )
+  }
+  for (const { context, kind, name, reason, count } of stats.failuresByName.rows()) {
+    const help = 'Commands, queries and subscription queries that the server has failed'
+    yield counter('myelin.messages.failed', help, count, { context, kind, name, reason })
   }
   yield counter(
     `axon.${plural}.error.count`,

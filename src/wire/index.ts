@@ -51,6 +51,7 @@ export {
   type InterceptorChains
 } from './intercept/interception.js'
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
+export { InterceptorRejections } from './intercept/interceptor-rejections.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { createPortCheck } from './port-check.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
@@ -63,7 +64,7 @@ export {
   scanEventPayloadType
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
-export { FieldReader, readEmbeddedMessage } from './scan/field-reader.js'
+export { FieldReader, peekField, readEmbeddedMessage } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
   type ScannedCommand,
@@ -87,7 +88,8 @@ export {
   withProcessingInstructions,
   withSnapshotFlag,
   withTimestamp,
-  wrapMessage
+  wrapMessage,
+  wrappedSize
 } from './scan/splice.js'
 export {
   encodeTypedList,
@@ -96,7 +98,7 @@ export {
   readTypedMap,
   type TypedValue
 } from './scan/typed-values.js'
-export { messageSchema, validateMessage } from './scan/validation.js'
+export { type MessageSchema, messageSchema, validateMessage } from './scan/validation.js'
 export { writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'

@@ -58,6 +58,7 @@ const { queries, peers } = messagingOptions(createSettings({}))
 
 export const defaultOptions: MessagingOptions = {
   commands: {
+    messageBytesMax: queries.messageBytesMax,
     timeoutMs: 300_000,
     scanIntervalMs: 5000,
     inProgressMax: 25_000,

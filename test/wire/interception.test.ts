@@ -4,6 +4,7 @@ import { Event } from '../../src/wire/generated/event.js'
 import { QueryResponse, SubscriptionQueryRequest } from '../../src/wire/generated/query.js'
 import { ALL_RIGHTS, decodeMessage, type Interceptor, wrapMessage } from '../../src/wire/index.js'
 import { chainInterceptors } from '../../src/wire/intercept/interception.js'
+import { InterceptorRejections } from '../../src/wire/intercept/interceptor-rejections.js'
 import { connect, exchange } from '../plugins/grpc/fixture.js'
 import { ErrorLog } from '../plugins/rest/fixtures.js'
 import { testEvent } from '../support/event-client.js'
@@ -16,7 +17,9 @@ const subscribe = (query: string) => wrapMessage(1, wrapMessage(3, text(2, query
 function chainOf(...hooks: Omit<Interceptor, 'name'>[]) {
   const log = new ErrorLog()
   const interceptors = hooks.map(hook => ({ name: 'tested', ...hook }))
-  return { log, ...chainInterceptors(interceptors, { messageBytesMax: 1000, clock: new ManualClock(), log }) }
+  const rejections = new InterceptorRejections()
+  const options = { messageBytesMax: 1000, clock: new ManualClock(), log, rejections }
+  return { log, rejections, ...chainInterceptors(interceptors, options) }
 }
 
 t.test('nothing runs without an interceptor, and messages are decoded and copied only on demand', async t => {
@@ -65,6 +68,21 @@ t.test('rejects an interceptor that would have no effect', async t => {
   t.throws(() => chainOf({ onEvent() {} } as never), /needs a method named event/)
   const { event } = chainOf({ event: ({ metaData }) => void (metaData as Map<string, string>).set('a', 'b') })
   t.throws(() => event!(testEvent('order', 0), ORIGIN), { code: 'AXONIQ-6100' })
+})
+
+t.test('rejections are counted by interceptor, kind and outcome', async t => {
+  const { event, command, rejections } = chainOf({
+    event: () => JSON.parse('{'),
+    command: message => message.refuse('no')
+  })
+  for (const chain of [event, event, command]) t.throws(() => chain!(Buffer.alloc(0), ORIGIN))
+  t.match(
+    [...rejections.measurements()],
+    [
+      { value: 2, tags: { interceptor: 'tested', kind: 'event', outcome: 'failed' } },
+      { value: 1, tags: { interceptor: 'tested', kind: 'command', outcome: 'refused' } }
+    ]
+  )
 })
 
 t.test('a failing interceptor fails every message and is logged once', async t => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
+import { readCommand, readQuery } from '../../src/messaging/handlers/message-checks.js'
 import { Command, CommandProviderOutbound, CommandResponse } from '../../src/wire/generated/command.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { QueryRequest, QueryResponse, SubscriptionQueryResponse } from '../../src/wire/generated/query.js'
@@ -189,8 +190,8 @@ t.test('a message that passes validation can be decoded by its readers', async t
   const checks: ReadonlyArray<readonly [Codec<unknown>, fc.Arbitrary<unknown>, (bytes: Buffer) => unknown]> =
     [
       [Event, events, bytes => checkEvents([bytes])],
-      [Command, commands, scanCommand],
-      [QueryRequest, queryRequests, scanQueryRequest]
+      [Command, commands, readCommand],
+      [QueryRequest, queryRequests, readQuery]
     ]
   for (const [codec, messages, check] of checks) {
     let refused = 0

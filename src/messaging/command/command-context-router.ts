@@ -1,13 +1,20 @@
 import { retainableSlice } from '../../wire/http2/index.js'
-import { scanCommand, scanRequestMetaData, scanResponse } from '../../wire/index.js'
+import {
+  type ScannedCommand,
+  scanCommand,
+  scanRequestMetaData,
+  scanResponse,
+  wrappedSize
+} from '../../wire/index.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
 import { encodeErrorResponse, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import type { HandlerRegistration } from '../handlers/handler.js'
 import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { oversizeFailure, readCommand } from '../handlers/message-checks.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
 import type { RouterState } from '../handlers/router-state.js'
-import { CommandHandlerStream } from './command-handler-stream.js'
+import { COMMAND_FIELD, CommandHandlerStream } from './command-handler-stream.js'
 import { CommandRoutes } from './command-routes.js'
 import {
   type CommandCallback,
@@ -38,7 +45,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
 
   /** Routes a command from a local client; see `CommandRouter.dispatch`. */
   dispatch(command: Buffer, reply: CommandCallback): PendingCommand | undefined {
-    const pending = this.#receive(command, reply)
+    const pending = this.#receive(readCommand(command), command, reply)
     this.shared.admission.checkMessage(this.name, pending.head.clientId, () => scanRequestMetaData(command))
     this.shared.stats.received(this.name)
     return this.#admit(pending) && this.#route(pending) ? pending : undefined
@@ -46,7 +53,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
 
   /** Queues a command for the local handler that another node has selected. Only that node may reroute the command. */
   accept(handler: CommandHandlerStream, command: Buffer, caller: RemoteCommandCaller): void {
-    const pending = this.#receive(command, caller)
+    const pending = this.#receive(scanCommand(command), command, caller)
     if (!handler.handles(pending.head.name)) caller.returned(pending)
     else if (this.#admit(pending)) this.#offer(pending, handler)
   }
@@ -75,9 +82,15 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     }
     const durationMs = clock.monotonicMs() - pending.receivedAtMs
     const timer = stats.timers.record(this.name, head.name, head.clientId, handler!.clientId, durationMs)
+    stats.answered(this.name, durationMs)
     if (isError) stats.handlerErrors++
     if (isError && timer !== undefined) timer.errors++
     if (!pending.isAbandoned) caller(response)
+  }
+
+  responseRefused(_from: CommandHandlerStream, requestId: string, failure: MessageFailure): void {
+    const pending = this.pending.get(requestId)
+    if (pending?.isDelivered) this.#fail(pending, failure)
   }
 
   /** Reroutes a `Command` that `node` has sent back. This happens when the selected handler goes away before receiving the command. */
@@ -138,20 +151,19 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     this.closeQueue(queue, reason)
   }
 
-  #receive(command: Buffer, caller: CommandCaller): PendingCommand {
-    return new PendingCommand(
-      scanCommand(command),
-      command,
-      caller,
-      this.name,
-      this.shared.clock.monotonicMs()
-    )
+  #receive(head: ScannedCommand, command: Buffer, caller: CommandCaller): PendingCommand {
+    return new PendingCommand(head, command, caller, this.name, this.shared.clock.monotonicMs())
   }
 
   /** Starts tracking a command. Returns false, after sending an error to the caller, if a limit is reached or the id is in use. */
   #admit(pending: PendingCommand): boolean {
     const { head, command } = pending
-    const failure = this.shared.checkLimits(head.name, command.length, this.name, this.pending.size)
+    const failure =
+      oversizeFailure(
+        head.name,
+        wrappedSize(COMMAND_FIELD, command.length),
+        this.shared.options.messageBytesMax
+      ) ?? this.shared.checkLimits(head.name, command.length, this.name, this.pending.size)
     if (failure !== undefined) return this.#sendError(pending, failure)
     if (this.pending.has(head.messageIdentifier)) {
       const message = `A command with id ${head.messageIdentifier} is already in progress. Use a unique id for each command.`
@@ -229,7 +241,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   #sendError(pending: PendingCommand, failure: MessageFailure): false {
     const { caller, head, isAbandoned } = pending
     if (typeof caller === 'function') {
-      this.shared.stats.failed(failure.code)
+      this.shared.stats.failed(this.name, 'command', head.name, failure)
       if (!isAbandoned) caller(encodeErrorResponse(this.shared.randomId(), head.messageIdentifier, failure))
     } else if (!isAbandoned) caller.failed(pending, failure)
     return false

@@ -5,7 +5,7 @@ import { HandlerStream, type StreamOwner } from '../handlers/handler-stream.js'
 import type { CommandHandler, PendingCommand } from './pending-command.js'
 
 /** Field number of `CommandProviderInbound.command` in command.proto. */
-const COMMAND_FIELD = 2
+export const COMMAND_FIELD = 2
 
 /** The open stream of a command handler that is connected to this node. */
 export class CommandHandlerStream extends HandlerStream implements CommandHandler {

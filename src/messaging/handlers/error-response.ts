@@ -1,11 +1,23 @@
+import { reasonOf } from '../../kernel/index.js'
 import { QueryResponse } from '../../wire/generated/query.js'
-import { type ErrorCode, encodeMessage } from '../../wire/index.js'
+import { type ErrorCode, encodeMessage, ServerError } from '../../wire/index.js'
 import type { Handler } from './handler.js'
 
 /** An error that the server returns to a caller instead of a handler's response. */
 export interface MessageFailure {
   readonly code: ErrorCode
   readonly message: string
+}
+
+/** Converts a thrown error to a failure. An error without a code becomes AXONIQ-0001. */
+export function failureOf(error: unknown): MessageFailure {
+  return { code: error instanceof ServerError ? error.code : 'AXONIQ-0001', message: reasonOf(error) }
+}
+
+/** Returns the failure that a caller gets instead of a response that it could not have decoded (AXONIQ-0001). */
+export function invalidResponseFailure({ clientId }: Handler, error: unknown): MessageFailure {
+  const message = `Handler ${clientId} has processed the request, but the server refused its response. ${reasonOf(error)}`
+  return { code: 'AXONIQ-0001', message }
 }
 
 /** Encodes a failure as a `CommandResponse` or a `QueryResponse`. The two messages have the same wire format. */

@@ -1,7 +1,12 @@
 import { ServerError } from '../../wire/index.js'
+import { peekName } from '../client-text.js'
 import { type ClientRegistry, clientStreamId } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import { invalidResponseFailure, type MessageFailure } from './error-response.js'
 import { Handler, type HandlerOwner, type RegistrationRequest } from './handler.js'
+
+/** Field number of `request_identifier` in `CommandResponse` and `QueryResponse`. */
+const REQUEST_IDENTIFIER_FIELD = 7
 
 /** Maximum number of command or query names that one stream may register. */
 export const REGISTRATIONS_MAX = 10_000
@@ -17,6 +22,8 @@ export interface StreamOwner<S> extends HandlerOwner<S> {
   readonly shared: { readonly clients: ClientRegistry; randomId(): string }
   /** Processes a `CommandResponse` or a `QueryResponse`. */
   responded(stream: S, response: Buffer): void
+  /** Fails the message with the id `requestId`, because its handler has sent an invalid response. */
+  responseRefused(stream: S, requestId: string, failure: MessageFailure): void
   streamClosed(stream: S, reason: string): void
 }
 
@@ -71,6 +78,13 @@ export abstract class HandlerStream extends Handler {
   /** Processes a `CommandResponse` or a `QueryResponse` from the client. */
   respond(response: Buffer): void {
     if (!this.#isClosed) this.owner.responded(this, response)
+  }
+
+  /** Tells the caller that the client's response is invalid. Otherwise the caller would wait until its message times out. */
+  refuseResponse(response: Buffer, error: unknown): void {
+    if (this.#isClosed) return
+    const requestId = peekName(response, REQUEST_IDENTIFIER_FIELD)
+    this.owner.responseRefused(this, requestId, invalidResponseFailure(this, error))
   }
 
   /** Resumes delivery after the transport has drained. */

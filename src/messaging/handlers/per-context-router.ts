@@ -1,4 +1,5 @@
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { MessageFailure } from './error-response.js'
 import type { Handler, HandlerRegistration, MessageKind } from './handler.js'
 import type { HandlerStream, StreamOwner } from './handler-stream.js'
 import type { HandlerWaitQueue } from './handler-wait-queue.js'
@@ -85,6 +86,7 @@ export abstract class PerContextRouter<
   }
 
   abstract responded(handler: H, response: Buffer): void
+  abstract responseRefused(handler: H, requestId: string, failure: MessageFailure): void
   /** Fails the messages that have exceeded their timeout. */
   abstract expire(): void
   protected abstract createStream(out: OutboundStream): S

@@ -16,6 +16,8 @@ export interface RouterOptions {
   readonly heldBytesMax: number
   /** Maximum number of messages queued for one handler stream; see `PermitQueue`. */
   readonly waitingMax: number
+  /** Maximum size of a message as its handler receives it. A larger one is rejected with AXONIQ-2001. */
+  readonly messageBytesMax: number
   /** Age at which an unfinished message fails. Does not apply to streaming queries. */
   readonly timeoutMs: number
   /** Interval between checks for timed-out messages. */
@@ -55,7 +57,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     this.clients = deps.clients
     this.handlers = deps.handlers
     this.admission = deps.admission
-    this.stats = new MessageStats(deps.clock)
+    this.stats = new MessageStats(deps.clock, deps.log)
     this.budget = new ByteBudget(options.heldBytesMax)
   }
 

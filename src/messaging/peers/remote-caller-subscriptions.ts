@@ -1,5 +1,6 @@
 import type { SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import type { ErrorCode } from '../../wire/index.js'
+import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { HandlerObserver } from '../handlers/per-context-router.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { encodeUnsubscribeById } from '../subscription/handler-messages.js'
@@ -26,6 +27,12 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
       if (request?.$case === 'subscribe') this.#reportEnded(id, 'AXONIQ-5007', reason)
       return
     }
+    // The other node may have a higher size limit than this node and its clients.
+    const failure = this.subscriptions.oversizeFailure('The request', message.length)
+    if (failure !== undefined) {
+      this.abort(id, failure)
+      return
+    }
     if (request?.$case === 'subscribe') this.#track(id, handler)
     handler.write(message)
     if (request?.$case === 'unsubscribe') this.#untrack(id, handler)
@@ -41,12 +48,15 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
       output.send(RECORD_KINDS.subscriptionResponse, this.streams.numberOf(handler), response)
       return
     }
-    this.#end(id)
-    this.#reportEnded(
+    this.abort(
       id,
-      'AXONIQ-1900',
-      'The connection between two nodes cannot keep up with the subscription updates.'
+      limitExceededFailure('The connection between two nodes cannot keep up with the subscription updates.')
     )
+  }
+
+  abort(id: string, { code, message }: MessageFailure): void {
+    this.#end(id)
+    this.#reportEnded(id, code, message)
   }
 
   closed(handler: QueryHandler): void {

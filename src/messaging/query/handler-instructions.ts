@@ -19,6 +19,9 @@ export const INITIAL_PERMITS = 32
 /** Each time this many responses have been forwarded, the handler is granted the same number of new permits. */
 export const RENEWAL_PERMITS = 24
 
+/** An upper bound for the bytes that `encodeQueryForHandler` adds to a request. */
+export const ADDED_BYTES_MAX = 64
+
 /** Encodes the `QueryProviderInbound` that delivers a query to a handler. The query's timeout is replaced by the time that remains. */
 export function encodeQueryForHandler(
   request: Buffer,

@@ -1,4 +1,4 @@
-import { type ErrorCode, type ScannedQuery, ServerError } from '../../wire/index.js'
+import { type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
@@ -16,7 +16,7 @@ export interface QueryOwner {
   /** Called when a handler has responded with an error. Returns the error response in a form that fits the memory budget. */
   handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer
   /** Called when the server has generated an error response. */
-  failed(code: ErrorCode): void
+  failed(head: ScannedQuery, failure: MessageFailure): void
   /** Selects another instance of the same component, if there is one. */
   substitute(query: LocalCallerQuery, registration: QueryRegistration): QueryRegistration | undefined
   /** Routes the query again. Called when all selected handlers went away before receiving the query. */
@@ -203,13 +203,13 @@ export class LocalCallerQuery extends RunningQuery {
 
   #sendError(failure: MessageFailure): void {
     if (this.#isEnded) return
-    this.#owner.failed(failure.code)
+    this.#owner.failed(this.head, failure)
     this.#forward(encodeErrorResponse(this.#owner.randomId(), this.id, failure))
   }
 
   #terminateSlowCaller(): void {
     const message = `Query ${this.head.query} was cancelled, because the caller is not reading the responses.`
-    this.#owner.failed('AXONIQ-1900')
+    this.#owner.failed(this.head, { code: 'AXONIQ-1900', message })
     this.terminate(new ServerError('AXONIQ-1900', message))
   }
 

@@ -1,4 +1,5 @@
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { MessageFailure } from '../handlers/error-response.js'
 import type { HandlerRegistration } from '../handlers/handler.js'
 import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
@@ -42,6 +43,10 @@ export class QueryContextRouter
 
   responded(handler: QueryHandler, response: Buffer): void {
     this.active.respond(handler, response)
+  }
+
+  responseRefused(handler: QueryHandler, requestId: string, failure: MessageFailure): void {
+    this.active.get(requestId)?.abort(handler, failure)
   }
 
   expire(): void {

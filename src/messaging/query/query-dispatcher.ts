@@ -1,15 +1,11 @@
 import { retainableSlice } from '../../wire/http2/index.js'
-import {
-  type ErrorCode,
-  type ScannedQuery,
-  scanQueryRequest,
-  scanRequestMetaData,
-  scanResponse
-} from '../../wire/index.js'
+import { type ScannedQuery, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeErrorResponse, limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { oversizeFailure, readQuery } from '../handlers/message-checks.js'
+import { ADDED_BYTES_MAX, encodeQueryForHandler } from './handler-instructions.js'
 import { LocalCallerQuery, type QueryOwner } from './local-caller-query.js'
 import { noHandlerFailure } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
@@ -35,7 +31,7 @@ export class QueryDispatcher implements QueryOwner {
 
   /** Routes a query from a local client; see `QueryRouter.query`. */
   dispatch(request: Buffer, caller: OutboundStream, clientId: string): LocalCallerQuery | undefined {
-    const scanned = scanQueryRequest(request)
+    const scanned = readQuery(request)
     const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
     this.shared.admission.checkMessage(this.context, head.clientId, () => scanRequestMetaData(request))
     this.shared.stats.received(this.context)
@@ -124,6 +120,7 @@ export class QueryDispatcher implements QueryOwner {
     durationMs: number
   ): void {
     registration.recordDuration(durationMs)
+    this.shared.stats.answered(this.context, durationMs)
     const timer = this.shared.stats.timers.record(
       this.context,
       head.query,
@@ -150,8 +147,8 @@ export class QueryDispatcher implements QueryOwner {
     return retained
   }
 
-  failed(code: ErrorCode): void {
-    this.shared.stats.failed(code)
+  failed(head: ScannedQuery, failure: MessageFailure): void {
+    this.shared.stats.failed(this.context, 'query', head.query, failure)
   }
 
   substitute(
@@ -191,7 +188,16 @@ export class QueryDispatcher implements QueryOwner {
     this.shared.acquire(query, query.request.length)
   }
 
-  #checkAdmission({ query, messageIdentifier }: ScannedQuery, request: Buffer): MessageFailure | undefined {
+  #checkAdmission(
+    { query, messageIdentifier, timeoutMs }: ScannedQuery,
+    request: Buffer
+  ): MessageFailure | undefined {
+    const { messageBytesMax, waitMs } = this.shared.options
+    if (request.length + ADDED_BYTES_MAX > messageBytesMax) {
+      // The remaining time only decreases, so no later encoding is longer than this one.
+      const { length } = encodeQueryForHandler(request, timeoutMs ?? waitMs, true)
+      if (length > messageBytesMax) return oversizeFailure(query, length, messageBytesMax)
+    }
     if (this.#queries.has(messageIdentifier)) {
       const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
       return { code: 'AXONIQ-5007', message }
@@ -200,7 +206,7 @@ export class QueryDispatcher implements QueryOwner {
   }
 
   #reject(head: ScannedQuery, caller: OutboundStream, failure: MessageFailure): void {
-    this.failed(failure.code)
+    this.failed(head, failure)
     caller.write(encodeErrorResponse(this.randomId(), head.messageIdentifier, failure))
     caller.end()
   }

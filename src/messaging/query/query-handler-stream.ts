@@ -1,15 +1,23 @@
 import { ServerError } from '../../wire/index.js'
+import { peekName } from '../client-text.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { PermitQueue } from '../flow/permit-queue.js'
+import { invalidResponseFailure, type MessageFailure } from '../handlers/error-response.js'
 import { HandlerStream, type StreamOwner } from '../handlers/handler-stream.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryOptions } from './query-router-state.js'
 
+/** Field number of `SubscriptionQueryResponse.subscription_identifier` in query.proto. */
+const SUBSCRIPTION_IDENTIFIER_FIELD = 2
+
 /** The query state of one context, as seen by its local handlers. */
 export interface QueryStreamOwner extends StreamOwner<QueryHandlerStream> {
   readonly active: { complete(handler: QueryHandler, requestId: string): void }
-  readonly subscriptions: { respond(handler: QueryHandler, response: Buffer): void }
+  readonly subscriptions: {
+    respond(handler: QueryHandler, response: Buffer): void
+    abort(id: string, failure: MessageFailure): void
+  }
 }
 
 /** The open stream of a query handler that is connected to this node. */
@@ -41,6 +49,13 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
   /** Processes a `SubscriptionQueryResponse` from the client. */
   respondSubscription(response: Buffer): void {
     if (!this.isClosed) this.owner.subscriptions.respond(this, response)
+  }
+
+  /** Ends the subscription query that an invalid `SubscriptionQueryResponse` belongs to. Otherwise its subscriber would miss an update. */
+  refuseSubscriptionResponse(response: Buffer, error: unknown): void {
+    if (this.isClosed) return
+    const id = peekName(response, SUBSCRIPTION_IDENTIFIER_FIELD)
+    this.owner.subscriptions.abort(id, invalidResponseFailure(this, error))
   }
 
   /** Sends a message about a subscription query. If the stream has reached `unsentBytesMax`, terminates it with AXONIQ-1900 instead. */

@@ -30,7 +30,7 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
   /**
    * Routes a `QueryRequest`. Writes the `QueryResponse`s to `caller` and then ends that stream, possibly before this method returns.
    * Returns the query, or undefined if it was rejected. The query can be cancelled, and must be resumed whenever the caller's transport
-   * drains. `clientId` is used if the request has no client id. Throws if the request is malformed or `AdmissionControl` rejects it.
+   * drains. `clientId` is used if the request has no client id. Throws if `readQuery` or `AdmissionControl` rejects it.
    */
   query(
     context: string,

@@ -52,6 +52,14 @@ export abstract class RunningQuery implements ParentQuery {
     }
   }
 
+  /** Cancels the query at a handler that has received it, and reports `failure` to the caller. */
+  abort(handler: QueryHandler, failure: MessageFailure): void {
+    const target = this.targets.find(one => one.handler === handler && !one.isWaiting && !one.isFinished)
+    if (target === undefined) return
+    target.cancel()
+    this.targetFailed(target, failure)
+  }
+
   isExpired(): boolean {
     return this.clock.now() >= this.#expiresAtMs
   }

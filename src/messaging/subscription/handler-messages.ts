@@ -1,10 +1,24 @@
 import { QueryRequest, SubscriptionQuery, SubscriptionQueryRequest } from '../../wire/generated/query.js'
-import { decodeMessage, encodeMessage, wrapMessage } from '../../wire/index.js'
+import { decodeMessage, encodeMessage, peekField, wrapMessage, wrappedSize } from '../../wire/index.js'
+import { peekName } from '../client-text.js'
 
 /** Field number of `QueryProviderInbound.subscription_query_request` in query.proto. */
 const REQUEST_FIELD = 3
 /** Field number of `SubscriptionQueryRequest.unsubscribe` in query.proto. */
 const UNSUBSCRIBE_FIELD = 2
+
+/** Field numbers on the way from a `SubscriptionQueryRequest` to the name of its query. */
+const NAME_PATH = { subscribe: 1, queryRequest: 3, query: 2 }
+
+/** Returns the size of the message in which a handler receives a `SubscriptionQueryRequest`. */
+export function deliveredSize(request: Buffer): number {
+  return wrappedSize(REQUEST_FIELD, request.length)
+}
+
+/** Reads the query name from a subscribe request that may be invalid. Returns an empty string if there is none. */
+export function peekQueryName(request: Buffer): string {
+  return peekName(peekField(peekField(request, NAME_PATH.subscribe), NAME_PATH.queryRequest), NAME_PATH.query)
+}
 
 /** Wraps a subscriber's `SubscriptionQueryRequest` in the `QueryProviderInbound` that a handler receives. */
 export function wrapSubscriptionRequest(request: Buffer): Buffer {

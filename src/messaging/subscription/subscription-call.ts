@@ -1,6 +1,5 @@
 import {
   SubscriptionQuery as SubscriptionQueryMessage,
-  SubscriptionQueryRequest,
   SubscriptionQueryResponse
 } from '../../wire/generated/query.js'
 import {
@@ -9,10 +8,13 @@ import {
   encodeMessage,
   GrpcStatus,
   ServerError,
-  scanEnvelope
+  scanEnvelope,
+  validateMessage
 } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { buildErrorResponse } from '../handlers/error-response.js'
+import { buildErrorResponse, failureOf, type MessageFailure } from '../handlers/error-response.js'
+import { REQUEST_SCHEMAS } from '../handlers/message-checks.js'
+import { peekQueryName } from './handler-messages.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 
 /** Field numbers of `SubscriptionQueryRequest` in query.proto. That message has no instruction id field. */
@@ -26,6 +28,8 @@ export interface SubscriptionHost {
   close(subscription: SubscriptionQuery): void
   /** Sends a `SubscriptionQueryRequest` for the initial result to one instance of every component. */
   requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void
+  /** Called when the server has generated an error for a subscription query with the name `query`. */
+  failed(query: string, failure: MessageFailure): void
   /** Called when the call has ended. */
   callEnded(call: SubscriptionCall): void
 }
@@ -52,6 +56,7 @@ export class SubscriptionCall implements Subscriber {
     try {
       this.#receive(request)
     } catch (error) {
+      this.host.failed(this.#subscription?.query ?? peekQueryName(request), failureOf(error))
       this.terminate(error)
     }
   }
@@ -87,8 +92,9 @@ export class SubscriptionCall implements Subscriber {
   }
 
   initialResultFailed(code: ErrorCode, message: string): void {
-    const id = this.#subscription?.id
-    if (id === undefined) return
+    if (this.#subscription === undefined) return
+    const { id, query } = this.#subscription
+    this.host.failed(query, { code, message })
     const value = buildErrorResponse(this.host.randomId(), id, { code, message })
     this.deliver(
       encodeMessage(SubscriptionQueryResponse, {
@@ -104,6 +110,8 @@ export class SubscriptionCall implements Subscriber {
   }
 
   #receive(request: Buffer): void {
+    // Handlers and other nodes receive the request unchanged.
+    validateMessage(request, REQUEST_SCHEMAS.subscription_query)
     const { field, start, end } = scanEnvelope(request, FIELDS.instructionId)
     const subscriptionQuery = request.subarray(start, end)
     switch (field) {
@@ -125,7 +133,6 @@ export class SubscriptionCall implements Subscriber {
   /** Starts a subscription query, unless the call already has one. */
   #subscribe(received: Buffer, start: number, end: number): void {
     if (this.#subscription !== undefined) return
-    checkRequest(received)
     // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the subscription's lifetime.
     const request = Buffer.from(received)
     const subscriptionQuery = request.subarray(start, end)
@@ -146,7 +153,6 @@ export class SubscriptionCall implements Subscriber {
   }
 
   #requestInitialResult(request: Buffer): void {
-    checkRequest(request)
     if (this.#subscription === undefined) {
       const message = 'The initial result was requested before subscribing. Send a subscribe request first.'
       throw new ServerError('AXONIQ-0001', message)
@@ -167,6 +173,7 @@ export class SubscriptionCall implements Subscriber {
   #terminateSlowSubscriber(reason: string): void {
     const query = this.#subscription?.query ?? ''
     const message = `Subscription query ${query} was cancelled, because the subscriber is too slow: ${reason}`
+    this.host.failed(query, { code: 'AXONIQ-0001', message })
     this.terminate(new ServerError('AXONIQ-0001', message, { status: GrpcStatus.CANCELLED }))
   }
 
@@ -178,9 +185,4 @@ export class SubscriptionCall implements Subscriber {
     this.host.callEnded(this)
     return true
   }
-}
-
-/** Throws if the request is malformed. The check is needed here, because handlers and other nodes receive the request unchanged. */
-function checkRequest(request: Buffer): void {
-  decodeMessage(SubscriptionQueryRequest, request)
 }

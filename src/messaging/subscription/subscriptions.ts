@@ -8,12 +8,15 @@ import {
 } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { MessageFailure } from '../handlers/error-response.js'
 import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
+import { checkNames, oversizeFailure } from '../handlers/message-checks.js'
 import { noHandlerFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRouterState } from '../query/query-router-state.js'
 import type { QueryRoutes } from '../query/query-routes.js'
 import {
+  deliveredSize,
   encodeUnsubscribe,
   encodeUnsubscribeById,
   extractQueryRequest,
@@ -30,6 +33,8 @@ const REQUEST_COPIES = 3
 export interface RemoteSubscriptionCaller {
   /** Forwards a `SubscriptionQueryResponse` to that node. */
   responded(handler: QueryHandler, subscriptionId: string, response: Buffer): void
+  /** Ends a subscription query at its handlers, and reports `failure` to that node. */
+  abort(subscriptionId: string, failure: MessageFailure): void
 }
 
 /** Manages the subscription queries of one context: announces them to handlers, and forwards the responses to subscribers. */
@@ -71,10 +76,12 @@ export class Subscriptions implements SubscriptionHost {
 
   /**
    * Starts a subscription query and announces it to all its handlers. Throws AXONIQ-5000 if no handler exists or is expected, AXONIQ-5007
-   * if the id is in use, and AXONIQ-1900 if a limit is reached.
+   * if the id is in use, AXONIQ-2001 if the request is too large, and AXONIQ-1900 if a limit is reached.
    */
   open(description: SubscriptionDescription): SubscriptionQuery {
     const { clientId, subscriptionQuery } = description
+    checkNames(description.id, description.query, description)
+    this.#checkSize(description.query, description.request)
     this.shared.admission.checkMessage(this.context, clientId, () =>
       scanRequestMetaData(extractQueryRequest(subscriptionQuery))
     )
@@ -101,6 +108,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
+    this.#checkSize(subscription.query, request)
     this.awaited.remove(subscription)
     if (this.#sendInitialResultRequest(subscription, request)) return
     const budget = this.shared.subscriptionBudget
@@ -150,11 +158,28 @@ export class Subscriptions implements SubscriptionHost {
     this.#remoteCallers.delete(id)
   }
 
-  /** Terminates a subscription query that another node has ended. */
+  /** Terminates a subscription query of a local subscriber. */
   end(id: string, code: ErrorCode, reason: string): void {
     const subscription = this.#subscriptions.get(id)
-    const message = `Subscription query ${subscription?.query} was cancelled: ${reason}`
-    subscription?.subscriber.terminate(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
+    if (subscription === undefined) return
+    const message = `Subscription query ${subscription.query} was cancelled: ${reason}`
+    this.failed(subscription.query, { code, message })
+    subscription.subscriber.terminate(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
+  }
+
+  /** Terminates a subscription query of a local or remote subscriber. */
+  abort(id: string, failure: MessageFailure): void {
+    this.#remoteCallers.get(id)?.abort(id, failure)
+    this.end(id, failure.code, failure.message)
+  }
+
+  failed(query: string, failure: MessageFailure): void {
+    this.shared.stats.failed(this.context, 'subscription_query', query, failure)
+  }
+
+  /** Returns the failure for a request that is too large for the handlers on this node, or else undefined. */
+  oversizeFailure(name: string, deliveredBytes: number): MessageFailure | undefined {
+    return oversizeFailure(name, deliveredBytes, this.shared.options.messageBytesMax)
   }
 
   /** Announces to a new handler all active subscription queries with the name `query`. */
@@ -198,6 +223,11 @@ export class Subscriptions implements SubscriptionHost {
       subscription.requestInitialResult(stream, message)
     }
     return selected.length > 0
+  }
+
+  #checkSize(query: string, request: Buffer): void {
+    const failure = this.oversizeFailure(query, deliveredSize(request))
+    if (failure !== undefined) throw new ServerError(failure.code, failure.message)
   }
 
   #check({ id, query, request }: SubscriptionDescription, handlers: number): void {

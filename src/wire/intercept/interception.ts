@@ -17,6 +17,7 @@ import {
   serializedContentFormat
 } from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
+import type { InterceptorRejections } from './interceptor-rejections.js'
 
 /** Runs the interceptors and returns the possibly modified message. Throws a `ServerError` if an interceptor rejects it or fails. */
 export type InterceptorChain = (message: Buffer, origin: MessageOrigin) => Buffer
@@ -40,6 +41,7 @@ export interface InterceptionOptions {
   readonly messageBytesMax: number
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly log: Logger
+  readonly rejections: InterceptorRejections
 }
 
 /** Field numbers are from event.proto, command.proto, query.proto and dcb.proto. */
@@ -76,8 +78,13 @@ const ENVELOPE_BYTES = 256
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
 /** Builds the interceptor chains from the interceptors of all plugins. */
-export function createInterceptorChains(services: Services, settings: Settings): InterceptorChains {
+export function createInterceptorChains(
+  services: Services,
+  settings: Settings,
+  rejections: InterceptorRejections
+): InterceptorChains {
   return chainInterceptors(services.all(Interceptor), {
+    rejections,
     messageBytesMax: messageBytesMax(settings),
     clock: services.get(Clock),
     log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.interceptor' })
@@ -91,23 +98,28 @@ export function chainInterceptors(
 ): InterceptorChains {
   interceptors.forEach(requireHook)
   const chainFor = <Head>(
+    label: string,
     kind: MessageDescriptor<Head>,
     hookOf: (interceptor: Interceptor) => Hook<Head> | undefined
   ) => {
     const steps = interceptors.flatMap(interceptor => {
       const hook = hookOf(interceptor)
-      return hook === undefined ? [] : guarded(interceptor.name, hook.bind(interceptor), options)
+      return hook === undefined ? [] : guarded(interceptor.name, label, hook.bind(interceptor), options)
     })
     return steps.length === 0 ? undefined : chain(kind, steps)
   }
-  const subscription = chainFor({ ...QUERY, refusalCode: 'AXONIQ-5005' }, ({ query }) => query)
+  const subscription = chainFor(
+    'subscription_query',
+    { ...QUERY, refusalCode: 'AXONIQ-5005' },
+    ({ query }) => query
+  )
   return {
-    event: chainFor(EVENT, ({ event }) => event),
-    snapshot: chainFor({ ...EVENT, refusalCode: 'AXONIQ-3005' }, ({ snapshot }) => snapshot),
-    dcbEvent: chainFor(DCB_EVENT, ({ event }) => event),
-    dcbSnapshot: chainFor(DCB_SNAPSHOT, ({ snapshot }) => snapshot),
-    command: chainFor(COMMAND, ({ command }) => command),
-    query: chainFor(QUERY, ({ query }) => query),
+    event: chainFor('event', EVENT, ({ event }) => event),
+    snapshot: chainFor('snapshot', { ...EVENT, refusalCode: 'AXONIQ-3005' }, ({ snapshot }) => snapshot),
+    dcbEvent: chainFor('event', DCB_EVENT, ({ event }) => event),
+    dcbSnapshot: chainFor('snapshot', DCB_SNAPSHOT, ({ snapshot }) => snapshot),
+    command: chainFor('command', COMMAND, ({ command }) => command),
+    query: chainFor('query', QUERY, ({ query }) => query),
     subscriptionRequest: subscription && inSubscriptionRequest(subscription)
   }
 }
@@ -131,8 +143,9 @@ function chain<Head>(kind: MessageDescriptor<Head>, steps: readonly Hook<Head>[]
 /** Wraps a hook so that its failure rejects the message. Otherwise the server might store data that the hook was meant to remove. */
 function guarded<Head>(
   name: string,
+  kind: string,
   hook: Hook<Head>,
-  { messageBytesMax, clock, log }: InterceptionOptions
+  { messageBytesMax, clock, log, rejections }: InterceptionOptions
 ): Hook<Head> {
   let loggedMs = Number.NEGATIVE_INFINITY
   return message => {
@@ -144,7 +157,9 @@ function guarded<Head>(
           `The message exceeds ${bytesMax} bytes (axoniq.axonserver.max-message-size) after interceptor ${name} modified it`
         )
     } catch (error) {
-      if (error instanceof ServerError || error instanceof MalformedMessageError) throw error
+      const isRefusal = error instanceof ServerError || error instanceof MalformedMessageError
+      rejections.count(name, kind, isRefusal ? 'refused' : 'failed')
+      if (isRefusal) throw error
       if (clock.monotonicMs() - loggedMs >= FAILURE_LOG_INTERVAL_MS) {
         loggedMs = clock.monotonicMs()
         log.error(

@@ -280,6 +280,24 @@ export function readStringField(message: Buffer, field: number): string {
   return text
 }
 
+/**
+ * Returns the last value of a length-delimited field as a view, or an empty buffer if there is none. Never throws: it ignores a malformed
+ * rest of the message, so that an invalid message can still be identified.
+ */
+export function peekField(message: Buffer, field: number): Buffer {
+  const reader = new FieldReader(message)
+  let [start, end] = [0, 0]
+  try {
+    while (reader.find(lengthDelimitedTag(field))) {
+      start = reader.bytes()
+      end = reader.position
+    }
+  } catch (error) {
+    if (!(error instanceof MalformedMessageError)) throw error
+  }
+  return message.subarray(start, end)
+}
+
 export function lengthDelimitedTag(field: number): number {
   return (field << 3) | WireType.lengthDelimited
 }

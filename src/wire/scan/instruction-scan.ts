@@ -1,6 +1,5 @@
 import type { FieldReader } from './field-reader.js'
 import { VALUE_TAGS } from './meta-data-scan.js'
-import { checkEmbeddedMessage, SERIALIZED_OBJECT_SHAPE } from './shape.js'
 
 /** Values of `ProcessingKey` (common.proto). */
 export const PROCESSING_KEYS = {
@@ -56,8 +55,7 @@ function withValue(key: number, reader: FieldReader): ScannedInstruction {
         break
       case VALUE_TAGS.double:
       case VALUE_TAGS.bytes:
-        if (tag === VALUE_TAGS.bytes) checkEmbeddedMessage(reader, SERIALIZED_OBJECT_SHAPE)
-        else reader.skip(tag)
+        reader.skip(tag)
         text = number = boolean = undefined
         break
       default:

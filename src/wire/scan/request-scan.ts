@@ -1,13 +1,12 @@
 import { FieldReader } from './field-reader.js'
 import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { type MetaDataText, scanMetaData } from './meta-data-scan.js'
-import { checkEmbeddedMessage, META_DATA_ENTRY_SHAPE, SERIALIZED_OBJECT_SHAPE } from './shape.js'
 
 /** Tags that `Command` (command.proto) and `QueryRequest` (query.proto) have in common. */
-const TAGS = { messageIdentifier: 10, name: 18, payload: 34, metaData: 42 }
-/** The remaining tags differ, because only a query has a response type. The tag 0 is a placeholder that matches no field. */
-const COMMAND_TAGS = { responseType: 0, processingInstruction: 50, clientId: 58, componentName: 66 }
-const QUERY_TAGS = { responseType: 50, processingInstruction: 58, clientId: 66, componentName: 74 }
+const TAGS = { messageIdentifier: 10, name: 18, metaData: 42 }
+/** The remaining tags differ, because only a query has a response type. */
+const COMMAND_TAGS = { processingInstruction: 50, clientId: 58, componentName: 66 }
+const QUERY_TAGS = { processingInstruction: 58, clientId: 66, componentName: 74 }
 
 /** The fields of a `Command` that the server needs for routing. */
 export interface ScannedCommand {
@@ -34,10 +33,7 @@ export interface ScannedQuery {
   readonly componentName: string
 }
 
-/**
- * Reads the routing fields of a `Command`. Throws `MalformedMessageError` if a handler would be unable to decode the command, because an
- * undecodable message would terminate the handler's stream.
- */
+/** Reads the routing fields of a `Command`, and skips the others. A command from a client must pass `validateMessage` first. */
 export function scanCommand(command: Buffer): ScannedCommand {
   const fields = new RequestFields(command, COMMAND_TAGS)
   return {
@@ -50,7 +46,7 @@ export function scanCommand(command: Buffer): ScannedCommand {
   }
 }
 
-/** Reads the routing fields of a `QueryRequest`. Like `scanCommand`, it throws if a handler would be unable to decode the request. */
+/** Reads the routing fields of a `QueryRequest`. See `scanCommand`. */
 export function scanQueryRequest(request: Buffer): ScannedQuery {
   const fields = new RequestFields(request, QUERY_TAGS)
   return {
@@ -89,9 +85,6 @@ class RequestFields {
       else if (tag === tags.processingInstruction) this.readInstruction(reader.message())
       else if (tag === tags.clientId) this.clientId = reader.string()
       else if (tag === tags.componentName) this.componentName = reader.string()
-      else if (tag === TAGS.payload || tag === tags.responseType)
-        checkEmbeddedMessage(reader, SERIALIZED_OBJECT_SHAPE)
-      else if (tag === TAGS.metaData) checkEmbeddedMessage(reader, META_DATA_ENTRY_SHAPE)
       else reader.skip(tag)
     }
   }

@@ -21,14 +21,18 @@ export interface InstructionId {
   readonly value: string
 }
 
+/** Returns the size of a message of `bytes` bytes once `wrapMessage` has wrapped it as field number `field`. */
+export function wrappedSize(field: number, bytes: number): number {
+  return varintSize(field << 3) + varintSize(bytes) + bytes
+}
+
 /** Wraps an encoded message as field number `field` of a new outer message, optionally with an instruction ID. */
 export function wrapMessage(field: number, payload: Buffer, instructionId?: InstructionId): Buffer {
   const tag = (field << 3) | WireType.lengthDelimited
-  const wrappedSize = varintSize(tag) + varintSize(payload.length) + payload.length
   const idSize = instructionId === undefined ? 0 : Buffer.byteLength(instructionId.value)
   const idTag = instructionId === undefined ? 0 : (instructionId.field << 3) | WireType.lengthDelimited
   const idFieldSize = idSize === 0 ? 0 : varintSize(idTag) + varintSize(idSize) + idSize
-  const bytes = Buffer.allocUnsafe(wrappedSize + idFieldSize)
+  const bytes = Buffer.allocUnsafe(wrappedSize(field, payload.length) + idFieldSize)
   let at = writeVarint(bytes, payload.length, writeVarint(bytes, tag, 0))
   at += payload.copy(bytes, at)
   if (instructionId !== undefined && idSize > 0) {

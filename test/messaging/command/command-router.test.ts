@@ -183,10 +183,10 @@ t.test('commands are counted and timed', async t => {
   t.same([...stats.failures], [['AXONIQ-4000', 1]])
 })
 
-t.test('a command of the maximum size is delivered', async t => {
+t.test('a command just below the maximum size is delivered', async t => {
   const { messaging } = messagingWith()
   const { out } = handler(messaging.commands)
-  const data = Buffer.alloc(4 * 1024 * 1024, 7)
+  const data = Buffer.alloc(4 * 1024 * 1024 - 100, 7)
   const large = encodeMessage(Command, {
     ...decodeMessage(Command, command({ id: 'large' })),
     payload: { type: 'Large', revision: '', data }

@@ -6,6 +6,7 @@ import { CommandResponses, defaultOptions, messagingWith } from '../fixtures.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../query/fixtures.js'
 
 const LARGE = 'x'.repeat(100_000)
+const LARGE_META_DATA = { large: { data: { $case: 'textValue', value: LARGE } } } as const
 const LIMITS = { heldBytesMax: 450_000 }
 
 t.test(
@@ -28,7 +29,7 @@ t.test('queries and their retained error responses count against the byte budget
   const queryHandler = new Handler(queries)
   const callers = ['a', 'b', 'c', 'd'].map(id => {
     const caller = new Caller()
-    queries.query('default', queryRequest({ id, component: LARGE }), caller)
+    queries.query('default', queryRequest({ id, metaData: LARGE_META_DATA }), caller)
     return caller
   })
   for (const id of ['a', 'b']) {
@@ -47,8 +48,8 @@ t.test('subscription queries count against a byte budget', async t => {
   const { queries } = queriesWith(LIMITS)
   new Handler(queries)
   const [first, second] = [new Subscriber(queries), new Subscriber(queries)]
-  first.subscribe('a', { component: LARGE })
-  second.subscribe('b', { component: LARGE })
+  first.subscribe('a', { metaData: LARGE_META_DATA })
+  second.subscribe('b', { metaData: LARGE_META_DATA })
   t.equal(first.outcome, 'open')
   t.match(second.error, { code: 'AXONIQ-1900' })
   first.unsubscribe('a')

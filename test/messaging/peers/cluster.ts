@@ -24,10 +24,10 @@ export class TestCluster {
     this.network.settle()
   }
 
-  start(name: string): TestNode {
+  start(name: string, options = this.options): TestNode {
     let ids = 0
     const messaging = new Messaging(
-      { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...this.options },
+      { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...options },
       {
         clock: this.clock,
         log: silentLogger,

@@ -87,6 +87,7 @@ t.test("a handler's permits and priorities apply across the commands from all no
 t.test('callers on another node get the same error codes as callers on the same node', async t => {
   const cluster = new TestCluster(['a', 'b'], {
     commands: {
+      messageBytesMax: 4 * 1024 * 1024,
       timeoutMs: 300_000,
       scanIntervalMs: 5000,
       inProgressMax: 8,

@@ -205,6 +205,7 @@ export interface SubscribeOptions {
   readonly clientId?: string
   readonly component?: string
   readonly numberOfPermits?: number
+  readonly metaData?: Record<string, MetaDataValue>
 }
 
 export function subscriptionRequest(
@@ -212,7 +213,8 @@ export function subscriptionRequest(
   options: SubscribeOptions & { readonly id: string }
 ): Buffer {
   const { id, query = 'find', clientId = 'caller', component = 'dashboards', numberOfPermits = 0 } = options
-  const queryRequest = $case === 'flowControl' ? undefined : requestOf({ id, query, clientId, component })
+  const queryRequest =
+    $case === 'flowControl' ? undefined : requestOf({ ...options, query, clientId, component })
   const value = { subscriptionIdentifier: id, numberOfPermits, queryRequest, updateResponseType: undefined }
   return encodeMessage(SubscriptionQueryRequest, { request: { $case, value } })
 }

@@ -32,6 +32,7 @@ t.test('a long-running subscription query also retains only its own request', as
     },
     close: () => {},
     requestInitialResult: () => {},
+    failed: () => {},
     callEnded: () => {}
   }
   const call = new SubscriptionCall(new BoundedOutput(new FakeStream(), MiB), host, '')

@@ -22,6 +22,7 @@ import {
   wrapMessage
 } from '../../../src/wire/index.js'
 import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
+import { InterceptorRejections } from '../../../src/wire/intercept/interceptor-rejections.js'
 import { append, dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
 import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
@@ -137,7 +138,12 @@ t.test('interceptors can modify and reject appended events, scheduled events and
     message.setMetaData('bytes', message.payload.data.length)
     message.setPayload({ data: Buffer.from(`${message.payload.type}${message.metaData.get('bytes')}`) })
   }
-  const options = { messageBytesMax: 10_000, clock: systemClock, log: silentLogger }
+  const options = {
+    messageBytesMax: 10_000,
+    clock: systemClock,
+    log: silentLogger,
+    rejections: new InterceptorRejections()
+  }
   const interception = chainInterceptors([{ name: 'test', event: change, snapshot: change }], options)
   const { eventStore, store, clock } = await Member.open(dcbDisk())
   const port = new DcbPort(dcbServiceOf(eventStore, { interception }))

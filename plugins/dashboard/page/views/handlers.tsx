@@ -1,17 +1,30 @@
-import type { Handler, State } from '../../state.js'
+import type { FailedMessages, Handler, State } from '../../state.js'
 import { Heading, Status, TypeName, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
+import { Time } from '../components/time.js'
 import { formatDuration, formatNumber } from '../format.js'
 import { link } from '../route.js'
 
 const NOTE =
   'Counts cover the currently connected instances. Durations include the time spent queued in the server.'
 
+const REASONS: Record<FailedMessages['reason'], string> = {
+  no_handler: 'No handler',
+  timeout: 'Timed out',
+  handler_lost: 'Handler disconnected',
+  interceptor_failed: 'Interceptor failed',
+  refused: 'Refused'
+}
+
 export function Commands({ state }: { state: State }) {
   return (
     <>
       <Heading title="Commands" note={NOTE} />
       <UnresponsiveNodesWarning state={state} />
+      <FailureTable
+        title="Failed commands"
+        rows={state.details?.failures.filter(row => row.kind === 'command')}
+      />
       <HandlerTable kind="command" handlers={state.details?.handlers} />
     </>
   )
@@ -22,8 +35,40 @@ export function Queries({ state }: { state: State }) {
     <>
       <Heading title="Queries" note={NOTE} />
       <UnresponsiveNodesWarning state={state} />
+      <FailureTable
+        title="Failed queries"
+        rows={state.details?.failures.filter(row => row.kind !== 'command')}
+      />
       <HandlerTable kind="query" handlers={state.details?.handlers} />
     </>
+  )
+}
+
+/** Lists the messages that the server has failed. Shows nothing if there are none. */
+function FailureTable({ title, rows = [] }: { title: string; rows: readonly FailedMessages[] | undefined }) {
+  return rows.length === 0 ? null : (
+    <Table
+      title={title}
+      rows={rows}
+      textOf={row => `${row.name} ${row.context} ${row.kind} ${REASONS[row.reason]}`}
+      columns={[
+        { title: 'Name', cell: row => <TypeName name={row.name || '(no name)'} /> },
+        {
+          title: 'Reason',
+          cell: row => (
+            <>
+              <Status is="broken">{REASONS[row.reason]}</Status>
+              <small>
+                {row.kind === 'subscription_query' && 'subscription query '}in {row.context}
+              </small>
+            </>
+          )
+        },
+        { title: 'Latest error', cell: row => row.lastError },
+        { title: 'Failed', value: row => row.count },
+        { title: 'Last failed', value: row => row.lastAtMs, format: ms => <Time ms={ms!} /> }
+      ]}
+    />
   )
 }
 
