@@ -2,11 +2,20 @@
 import { createContext, Script } from 'node:vm'
 import { compileSelection, Search, type Selection, type SelectionResult } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { EvaluatorApi, EvaluatorRequest, EvaluatorResponse, PackedEvents } from './evaluator-steps.js'
+import type {
+  EvaluatorApi,
+  EvaluatorMessage,
+  EvaluatorRequest,
+  PackedEvents,
+  StepOutcome
+} from './evaluator-steps.js'
+import { ownUsage } from './process-usage.js'
 
 const TAKEN_BYTES_MAX = 64 * 1024
-const SELECT_MS = 50
+const SELECT_MS = 20
 const SELECTIONS_MAX = 200
+/** Errors quote the query, and are sent in gRPC trailers, whose size clients limit. */
+const ERROR_LENGTH_MAX = 800
 
 let search: Search
 const selections = new Map<string, ReturnType<typeof compileSelection>>()
@@ -51,26 +60,29 @@ function compiled(selection: Selection): ReturnType<typeof compileSelection> {
   return evaluate
 }
 
-// Steps run in a vm script, because no other code can be interrupted. The timeout is enforced here rather than by the node, so that it
-// still applies if the node is killed.
+// The node kills a process whose step takes too long. The timeout of this script still ends the step if the node has been killed.
 const timed = new Script('step()')
 const context = createContext()
 
-function handleRequest({ step, input, timeoutMs }: EvaluatorRequest): EvaluatorResponse {
+function runStep({ step, input, timeoutMs }: EvaluatorRequest): StepOutcome {
   context.step = () => steps[step](input as never)
   try {
-    return { result: timed.runInContext(context, { timeout: timeoutMs }) }
+    return { kind: 'result', result: timed.runInContext(context, { timeout: timeoutMs }) }
   } catch (error) {
-    if (error instanceof ServerError) return { code: error.code, message: error.message }
     const { code, message } = error as NodeJS.ErrnoException
-    if (code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT')
-      return { code: 'AXONIQ-0001', message: `The search failed: ${message}` }
-    return {
-      code: 'AXONIQ-2511',
-      isInterrupted: true,
-      message: `The query took more than ${timeoutMs} ms to process one batch of events. Simplify the query's paths and patterns, or increase myelin.search.step-timeout`
-    }
+    if (code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return { kind: 'timeout' }
+    if (error instanceof RangeError && message.includes('call stack'))
+      return {
+        kind: 'error',
+        code: 'AXONIQ-2511',
+        text: 'The query is nested too deeply. Shorten its chains of operators'
+      }
+    const text = message.slice(0, ERROR_LENGTH_MAX)
+    if (error instanceof ServerError) return { kind: 'error', code: error.code, text }
+    return { kind: 'error', code: 'AXONIQ-0001', text: `The search failed: ${text}` }
   }
 }
 
-process.on('message', (request: EvaluatorRequest) => process.send!(handleRequest(request)))
+const send = (message: EvaluatorMessage) => process.send!(message)
+process.on('message', (request: EvaluatorRequest) => send({ ...runStep(request), usage: ownUsage() }))
+send({ kind: 'started', usage: ownUsage() })

@@ -1,5 +1,6 @@
 import type { ScanScope, SearchOptions, Selection, SelectionResult } from '../../src/search/index.js'
 import type { ErrorCode } from '../../src/wire/index.js'
+import type { ProcessUsage } from './process-usage.js'
 
 /** The amount of output that is buffered in an evaluator. */
 export interface EvaluatorBacklog {
@@ -33,9 +34,15 @@ export interface EvaluatorApi {
 export interface EvaluatorRequest {
   readonly step: keyof EvaluatorApi
   readonly input: unknown
+  /** The wall time after which the evaluator interrupts the step by itself. */
   readonly timeoutMs: number
 }
 
-export type EvaluatorResponse =
-  | { readonly result: unknown }
-  | { readonly code: ErrorCode; readonly message: string; readonly isInterrupted?: true }
+/** How a step ended. After `timeout`, a library may be in an inconsistent state, so the process must not run further steps. */
+export type StepOutcome =
+  | { readonly kind: 'result'; readonly result: unknown }
+  | { readonly kind: 'error'; readonly code: ErrorCode; readonly text: string }
+  | { readonly kind: 'timeout' }
+
+/** An evaluator sends one message when it has started, and one after each step. */
+export type EvaluatorMessage = (StepOutcome | { readonly kind: 'started' }) & { readonly usage: ProcessUsage }

@@ -3,6 +3,7 @@ import { Clock, definePlugin, MetricsSource, type Settings } from '../../src/ker
 import { QueryEventsRequest } from '../../src/wire/generated/event.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
+import { MemoryMonitor, MemoryMonitorToken } from './memory-monitor.js'
 import { PooledEventSelector, PooledEventSelectorToken } from './pooled-event-selector.js'
 import { SearchCall } from './search-call.js'
 import { type SearchLimits, SearchManager, SearchManagerToken } from './search-manager.js'
@@ -12,11 +13,15 @@ export default definePlugin({
   name: 'search',
   version: '1.0.0',
   kernel: '*',
-  provides: [SearchManagerToken, PooledEventSelectorToken],
+  provides: [MemoryMonitorToken, SearchManagerToken, PooledEventSelectorToken],
   requires: [EventStoreToken, Clock],
   extends: [GrpcService, MetricsSource, EventSelector],
   register: ({ services, settings }) => {
-    services.bind(SearchManagerToken, bound => new SearchManager(limitsOf(settings), bound.get(Clock)))
+    services.bind(MemoryMonitorToken, () => new MemoryMonitor(limitsOf(settings).rssBytesMax))
+    services.bind(
+      SearchManagerToken,
+      bound => new SearchManager(limitsOf(settings), bound.get(Clock), bound.get(MemoryMonitorToken))
+    )
     services.add(GrpcService, bound =>
       searchService(bound.get(EventStoreToken), bound.get(SearchManagerToken))
     )
@@ -24,7 +29,12 @@ export default definePlugin({
     const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
     services.bind(
       PooledEventSelectorToken,
-      bound => new PooledEventSelector({ ...limitsOf(settings), evaluatorsMax }, bound.get(Clock))
+      bound =>
+        new PooledEventSelector(
+          { ...limitsOf(settings), evaluatorsMax },
+          bound.get(Clock),
+          bound.get(MemoryMonitorToken)
+        )
     )
     services.add(EventSelector, bound => bound.get(PooledEventSelectorToken))
     services.add(MetricsSource, bound => bound.get(PooledEventSelectorToken))
@@ -58,7 +68,7 @@ function limitsOf(settings: Settings): SearchLimits {
     waitingRowsMax: settings.number('myelin.search.waiting-rows-max'),
     rowsMax: settings.number('myelin.search.rows-max'),
     rowBytesMax: Math.min(settings.number('myelin.search.row-size-max'), messageBytesMax(settings)),
-    heapBytesMax: settings.number('myelin.search.memory-max'),
+    rssBytesMax: settings.number('myelin.search.memory-max'),
     stepTimeoutMs: settings.number('myelin.search.step-timeout')
   }
 }

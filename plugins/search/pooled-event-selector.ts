@@ -1,139 +1,183 @@
-import type { EventSelector } from '../../src/eventstore/index.js'
+import type { EventSelector, SelectedRun, SelectionRequest } from '../../src/eventstore/index.js'
 import {
   type Clock,
   counter,
   gauge,
   type Measurement,
   type MetricsSource,
-  Semaphore,
-  type Timer,
   token
 } from '../../src/kernel/index.js'
-import type { Selection, SelectionResult } from '../../src/search/index.js'
+import type { Selection } from '../../src/search/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import { Evaluator, type EvaluatorLimits } from './evaluator.js'
+import type { EvaluatorLimits } from './evaluator.js'
+import { EvaluatorPool } from './evaluator-pool.js'
+import { MemoryMonitor } from './memory-monitor.js'
+import { type CostClass, type Slot, StepScheduler } from './step-scheduler.js'
 
 export interface SelectorLimits extends EvaluatorLimits {
   /** axoniq.axonserver.streams.thread-count */
   readonly evaluatorsMax: number
 }
 
-const IDLE_MS = 60_000
-/** A stream is marked as slow if one of its steps takes this long. Steps normally stop much earlier, unless a single event is expensive. */
-const SLOW_STEP_MS = 1000
-const CHECKS_MAX = 1000
+/** The conditions under which a step is tried, or tried again. */
+interface Attempt {
+  readonly costClass: CostClass
+  readonly needsNewProcess: boolean
+}
 
-/** Evaluates the filters and payload paths of all persistent streams on a node, in a small pool of processes that start on demand. */
+const FIRST_ATTEMPT: Attempt = { costClass: 'short', needsNewProcess: false }
+/** The CPU time after which a step leaves its class. An evaluator ends a batch much earlier, unless a single event is expensive. */
+const SHORT_MS_MAX = 100
+const MEDIUM_MS_MAX = 1000
+const CHECKS_MAX = 1000
+const NO_EVENTS: EventRun = { firstToken: 0, events: [] }
+const PREEMPTED = new ServerError('AXONIQ-0001', 'The evaluation was preempted')
+
+/**
+ * Evaluates the filters and payload paths of all persistent streams on a node, in a small pool of processes. A step that outgrows its cost
+ * class continues in the next class if that has room. Otherwise its process is killed, and it waits there to be run again.
+ */
 export class PooledEventSelector implements EventSelector, MetricsSource {
-  readonly #slots: Semaphore
-  /** A stream whose last step was slow must acquire this semaphore first, so that all slow streams together use at most one evaluator. */
-  readonly #slowLane = new Semaphore(1)
-  readonly #slow = new WeakSet<Selection>()
+  readonly #scheduler: StepScheduler
+  readonly #pool: EvaluatorPool
   /** The token range of a batch that exceeded a limit. Its events are evaluated one at a time to isolate the cause. */
   readonly #suspects = new WeakMap<Selection, { readonly from: number; readonly to: number }>()
-  readonly #evaluators = new Set<Evaluator>()
-  #idle: { readonly evaluator: Evaluator; readonly timer: Timer }[] = []
-  #checks = 0
-  #undecided = 0
-  #isStopped = false
+  readonly #counts = { undecided: 0, preempted: 0 }
+  /** The number of pending validations, by context. */
+  readonly #checks = new Map<string, number>()
 
   constructor(
-    private readonly limits: SelectorLimits,
-    private readonly clock: Clock
+    limits: SelectorLimits,
+    clock: Clock,
+    private readonly memory = new MemoryMonitor(limits.rssBytesMax)
   ) {
-    this.#slots = new Semaphore(limits.evaluatorsMax)
+    this.#scheduler = new StepScheduler(limits.evaluatorsMax, clock)
+    this.#pool = new EvaluatorPool(limits.evaluatorsMax, limits, clock)
   }
 
-  async select(selection: Selection, run: EventRun): Promise<readonly (SelectionResult | 'undecided')[]> {
-    if (run.events.length === 0) return this.#check(selection, run)
-    const { firstToken } = run
-    const { from = 0, to = 0 } = this.#suspects.get(selection) ?? {}
-    const events = from <= firstToken && firstToken < to ? run.events.slice(0, 1) : run.events
-    const step = () => this.#slots.run(() => this.#step(selection, { firstToken, events }))
+  /** Pending validations need their own limit, because clients can create any number of streams. */
+  async check(request: SelectionRequest): Promise<void> {
+    const { context } = request
+    const pending = this.#checks.get(context) ?? 0
+    if (pending >= CHECKS_MAX)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `${CHECKS_MAX} new persistent streams of context ${context} are already waiting for filter validation. Try again later`
+      )
+    this.#checks.set(context, pending + 1)
     try {
-      return await (this.#slow.has(selection) ? this.#slowLane.run(step) : step())
-    } catch (error) {
-      if (!isTooCostly(error)) throw error
-      if (events.length > 1) {
-        this.#suspects.set(selection, { from: firstToken, to: firstToken + events.length })
-        return this.select(selection, run)
-      }
-      this.#undecided++
-      return ['undecided']
+      await this.select(request, async () => NO_EVENTS)
+    } finally {
+      const remaining = this.#checks.get(context)! - 1
+      if (remaining === 0) this.#checks.delete(context)
+      else this.#checks.set(context, remaining)
+    }
+  }
+
+  async select(request: SelectionRequest, read: () => Promise<EventRun>): Promise<SelectedRun> {
+    for (let attempt = FIRST_ATTEMPT; ; ) {
+      const outcome = await this.#try(request, read, attempt)
+      if ('results' in outcome) return outcome
+      attempt = outcome
     }
   }
 
   stop(): void {
-    this.#isStopped = true
-    for (const evaluator of this.#evaluators) this.#discard(evaluator)
+    this.#pool.stop()
   }
 
   *measurements(): Iterable<Measurement> {
-    const waiting = this.#slots.waiting + this.#slowLane.waiting
     yield gauge(
       'myelin.streams.evaluators',
       'Number of processes that evaluate filters and payload paths',
-      this.#evaluators.size
+      this.#pool.size
     )
     yield gauge(
       'myelin.streams.evaluations.waiting',
       'Persistent streams waiting for an evaluator process',
-      waiting
+      this.#scheduler.waiting
+    )
+    yield counter(
+      'myelin.streams.evaluations.preempted',
+      'Costly evaluations that were stopped and queued again, to leave processes for other streams',
+      this.#counts.preempted
     )
     yield counter(
       'myelin.streams.undecided',
       'Events whose evaluation exceeded the time or memory limit',
-      this.#undecided
+      this.#counts.undecided
     )
   }
 
-  /** Validates a new stream's selection. Pending validations need their own limit, because clients can create any number of streams. */
-  async #check(selection: Selection, run: EventRun): Promise<readonly SelectionResult[]> {
-    if (this.#checks >= CHECKS_MAX)
-      throw new ServerError(
-        'AXONIQ-1900',
-        `${CHECKS_MAX} new persistent streams are already waiting for filter validation. Try again later`
-      )
-    this.#checks++
-    return this.#slots.run(() => this.#step(selection, run)).finally(() => this.#checks--)
-  }
-
-  async #step(selection: Selection, { firstToken, events }: EventRun): Promise<readonly SelectionResult[]> {
-    const evaluator = this.#take()
-    const startMs = this.clock.monotonicMs()
+  /** Reads the events only while it holds a slot, so that a waiting stream holds no events in memory. */
+  async #try(
+    request: SelectionRequest,
+    read: () => Promise<EventRun>,
+    attempt: Attempt
+  ): Promise<SelectedRun | Attempt> {
+    const slot = await this.#scheduler.acquire(request, attempt.costClass, request.signal)
     try {
-      const lengths = events.map(event => event.length)
-      return await evaluator.run('select', { selection, firstToken, bytes: Buffer.concat(events), lengths })
+      const run = await read()
+      if (run !== NO_EVENTS && run.events.length === 0) return { run, results: [] }
+      return await this.#evaluate(request, run, { slot, attempt })
     } finally {
-      if (this.clock.monotonicMs() - startMs < SLOW_STEP_MS) this.#slow.delete(selection)
-      else this.#slow.add(selection)
-      if (!evaluator.isReusable) this.#discard(evaluator)
-      else this.#idle.push({ evaluator, timer: this.clock.after(IDLE_MS, () => this.#discard(evaluator)) })
+      slot.release()
     }
   }
 
-  #take(): Evaluator {
-    if (this.#isStopped)
-      throw new ServerError('AXONIQ-1500', 'This node is shutting down. Connect to another node')
-    for (const { evaluator } of this.#idle) if (!evaluator.isReusable) this.#discard(evaluator)
-    const idle = this.#idle.pop()
-    idle?.timer.cancel()
-    const evaluator = idle?.evaluator ?? new Evaluator(this.limits)
-    this.#evaluators.add(evaluator)
-    return evaluator
-  }
-
-  #discard(evaluator: Evaluator): void {
-    this.#idle.find(idle => idle.evaluator === evaluator)?.timer.cancel()
-    this.#idle = this.#idle.filter(idle => idle.evaluator !== evaluator)
-    this.#evaluators.delete(evaluator)
-    evaluator.kill()
+  async #evaluate(
+    request: SelectionRequest,
+    run: EventRun,
+    { slot, attempt }: { slot: Slot; attempt: Attempt }
+  ): Promise<SelectedRun | Attempt> {
+    const { selection, signal } = request
+    const { firstToken } = run
+    const { from = 0, to = 0 } = this.#suspects.get(selection) ?? {}
+    const events = from <= firstToken && firstToken < to ? run.events.slice(0, 1) : run.events
+    const input = {
+      selection,
+      firstToken,
+      bytes: Buffer.concat(events),
+      lengths: events.map(({ length }) => length)
+    }
+    const evaluator = this.#pool.take(request, { mustBeNew: attempt.needsNewProcess })
+    const isProcessNew = evaluator.isUnused
+    this.memory.add(evaluator, request.context)
+    let neededClass: CostClass = slot.costClass === 'long' ? 'long' : 'medium'
+    try {
+      const results = await evaluator.run('select', input, cpuMs => {
+        if (cpuMs <= (slot.costClass === 'short' ? SHORT_MS_MAX : MEDIUM_MS_MAX)) return
+        neededClass = slot.costClass === 'short' ? 'medium' : 'long'
+        if (signal?.aborted || !slot.promote(neededClass)) evaluator.kill(PREEMPTED)
+      })
+      return { run, results }
+    } catch (error) {
+      // AXONIQ-1900 means that several processes were too large together. A context runs its costly steps in turn.
+      if (error === PREEMPTED || (error instanceof ServerError && error.code === 'AXONIQ-1900')) {
+        this.#counts.preempted++
+        return { ...attempt, costClass: neededClass }
+      }
+      if (!isTooCostly(error)) throw error
+      if (events.length > 1) {
+        this.#suspects.set(selection, { from: firstToken, to: firstToken + events.length })
+        return FIRST_ATTEMPT
+      }
+      // The memory may have been left behind by other streams, which must not change this stream's result.
+      if (error.code === 'AXONIQ-2002' && !isProcessNew)
+        return { costClass: slot.costClass, needsNewProcess: true }
+      if (events.length === 0) throw error
+      this.#counts.undecided++
+      return { run, results: ['undecided'] }
+    } finally {
+      this.memory.remove(evaluator)
+      this.#pool.put(evaluator, request)
+    }
   }
 }
 
-/** Returns whether a step exceeded its time or memory limit. The selection is already validated, so nothing else causes these codes. */
-function isTooCostly(error: unknown): boolean {
+/** Returns whether a step exceeded its time or memory limit. Once a selection has been validated, nothing else causes these codes. */
+function isTooCostly(error: unknown): error is ServerError {
   return error instanceof ServerError && (error.code === 'AXONIQ-2511' || error.code === 'AXONIQ-2002')
 }
 

@@ -16,8 +16,6 @@ const ROWS_PER_STEP = 8
 const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
 /** A search pauses while too many rows are buffered. It fails if the client then reads no rows for this long. */
 const FULL_MS_MAX = 3000
-/** A search's priority is lowered once it has read this many bytes. */
-const FOREGROUND_BYTES_MAX = 8 * 1024 * 1024
 
 /** Serves one EventStore.QueryEvents call: feeds events to an evaluator, and sends the resulting rows as the client's permits allow. */
 export class SearchCall implements StreamListener {
@@ -27,7 +25,6 @@ export class SearchCall implements StreamListener {
   #backlog: EvaluatorBacklog = { rows: 0, textLength: 0 }
   #permits = 0
   #isWritable = true
-  #readBytes = 0
   #flushedAtMs = 0
   #flushIntervalMs = FLUSH_INTERVAL_MS
   #wake = () => {}
@@ -37,6 +34,10 @@ export class SearchCall implements StreamListener {
     private readonly store: ContextStore,
     private readonly searches: SearchManager
   ) {}
+
+  get context(): string {
+    return this.store.name
+  }
 
   get caller(): string | undefined {
     const { rights } = this.call
@@ -133,8 +134,6 @@ export class SearchCall implements StreamListener {
     const { clock, counts, limits } = this.searches
     const bytes = Buffer.concat(events)
     counts.events += events.length
-    this.#readBytes += bytes.length
-    if (this.#readBytes > FOREGROUND_BYTES_MAX) this.#evaluator.moveToBackground()
     this.#backlog = await this.#evaluator.run('add', {
       firstToken,
       bytes,

@@ -10,6 +10,7 @@ import {
 import type { SearchOptions } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { Evaluator, type EvaluatorLimits } from './evaluator.js'
+import { MemoryMonitor } from './memory-monitor.js'
 
 export interface SearchLimits
   extends EvaluatorLimits,
@@ -25,16 +26,19 @@ export interface SearchLimits
 }
 
 interface RunningSearch {
+  readonly context: string
   /** The caller's identity id. Undefined if access control is disabled, because callers cannot be distinguished then. */
   readonly caller?: string | undefined
   readonly waitingRows: number
   end(): void
 }
 
+type SearchOwner = Pick<RunningSearch, 'context' | 'caller'>
+
 /** Users tend to run several searches in a row, so one idle evaluator is retained for this long. */
 const SPARE_MS = 60_000
-/** Each spawn blocks the event loop for milliseconds. This limit stops a client from cancelling and restarting searches in a loop. */
-const RESTARTS_PER_SECOND_MAX = 10
+/** Each spawn blocks the event loop for milliseconds. These limits stop clients from cancelling and restarting searches in a loop. */
+const RESTARTS_PER_SECOND_MAX = { caller: 10, context: 15, node: 40 }
 
 /** Manages a node's searches: enforces the concurrency limits, assigns evaluators, and collects metrics. */
 export class SearchManager implements MetricsSource {
@@ -42,14 +46,19 @@ export class SearchManager implements MetricsSource {
   readonly #running = new Map<RunningSearch, Evaluator>()
   #spare: { readonly evaluator: Evaluator; readonly timer: Timer } | undefined
   #isStopped = false
-  #starts = { second: 0, count: 0 }
+  /** The searches that started a process in this second. */
+  #starts = { second: 0, owners: [] as SearchOwner[] }
 
   constructor(
     readonly limits: SearchLimits,
-    readonly clock: Clock
+    readonly clock: Clock,
+    private readonly memory = new MemoryMonitor(limits.rssBytesMax)
   ) {}
 
-  /** Admits a search and returns its evaluator. Throws AXONIQ-1900 if a limit is reached, and AXONIQ-1500 during shutdown. */
+  /**
+   * Admits a search and returns its evaluator. Throws AXONIQ-1900 if a limit is reached, and AXONIQ-1500 during shutdown. A context
+   * gets at most half of the slots, and the last quarter is kept for contexts that have none.
+   */
   admit(search: RunningSearch): Evaluator {
     const { concurrentMax, concurrentPerCallerMax } = this.limits
     if (this.#isStopped)
@@ -58,13 +67,21 @@ export class SearchManager implements MetricsSource {
       throw this.#reject(
         `This node runs at most ${concurrentMax} concurrent searches. Try again later, or increase myelin.search.concurrent-max`
       )
+    const ofContext = [...this.#running.keys()].filter(({ context }) => context === search.context)
+    const free = concurrentMax - this.#running.size
+    if (ofContext.length >= concurrentMax / 2 || (ofContext.length > 0 && free <= concurrentMax / 4))
+      throw this.#reject(
+        `Context ${search.context} already runs ${ofContext.length} searches, which is its share of the ${concurrentMax} that this node allows. Try again later, or increase myelin.search.concurrent-max`
+      )
     const ofCaller = [...this.#running.keys()].filter(({ caller }) => caller === search.caller)
     if (search.caller !== undefined && ofCaller.length >= concurrentPerCallerMax)
       throw this.#reject(
         `This node runs at most ${concurrentPerCallerMax} concurrent searches per caller. Close one of your searches, or increase myelin.search.concurrent-per-caller-max`
       )
     const spare = this.#takeSpare()
-    const evaluator = spare?.isReusable ? spare : this.#startEvaluator()
+    if (spare?.isReusable === false) spare.kill()
+    const evaluator = spare?.isReusable ? spare : this.#startEvaluator(search)
+    this.memory.add(evaluator, search.context)
     this.#running.set(search, evaluator)
     this.counts.started++
     return evaluator
@@ -74,6 +91,7 @@ export class SearchManager implements MetricsSource {
   release(search: RunningSearch): void {
     const evaluator = this.#running.get(search)
     this.#running.delete(search)
+    if (evaluator !== undefined) this.memory.remove(evaluator)
     if (evaluator?.isReusable && this.#spare === undefined)
       this.#spare = { evaluator, timer: this.clock.after(SPARE_MS, () => this.#takeSpare()?.kill()) }
     else evaluator?.kill()
@@ -108,12 +126,23 @@ export class SearchManager implements MetricsSource {
     )
   }
 
-  #startEvaluator(): Evaluator {
+  #startEvaluator({ context, caller }: SearchOwner): Evaluator {
     const second = Math.floor(this.clock.monotonicMs() / 1000)
-    if (second !== this.#starts.second) this.#starts = { second, count: 0 }
-    if (++this.#starts.count <= this.#running.size + RESTARTS_PER_SECOND_MAX)
-      return new Evaluator(this.limits)
-    throw this.#reject('This node has reached its rate limit for new searches. Try again in a second')
+    if (second !== this.#starts.second) this.#starts = { second, owners: [] }
+    const scopes = [
+      ['caller', (other: SearchOwner) => other.context === context && other.caller === caller],
+      ['context', (other: SearchOwner) => other.context === context],
+      ['node', () => true]
+    ] as const
+    for (const [scope, isInScope] of scopes) {
+      const running = [...this.#running.keys()].filter(isInScope).length
+      if (this.#starts.owners.filter(isInScope).length - running >= RESTARTS_PER_SECOND_MAX[scope])
+        throw this.#reject(
+          `This ${scope} has reached its rate limit of ${RESTARTS_PER_SECOND_MAX[scope]} new search processes per second. Try again in a second`
+        )
+    }
+    this.#starts.owners.push({ context, caller })
+    return new Evaluator(this.limits, this.clock)
   }
 
   #reject(message: string): ServerError {

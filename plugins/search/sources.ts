@@ -24,8 +24,10 @@ export type SearchSource = AsyncGenerator<EventBatch | 'caughtUp'>
 /** Batches are small, because reading and copying them blocks the thread that sequences appends. */
 const BATCH = { events: 256, bytes: 64 * 1024 }
 const SNAPSHOTS_PER_READ = 4
-const AGGREGATES_PER_READ = 256
+const AGGREGATES_PER_READ = 64
 const NEW_SNAPSHOTS_MAX = 10_000
+/** A new snapshot counts once more for each this many characters of its aggregate identifier, so that the limit also bounds memory. */
+const ID_LENGTH_PER_SNAPSHOT = 256
 
 /** Reads the events within the scope. */
 export function eventSource(store: ContextStore, scope: ScanScope): SearchSource {
@@ -106,27 +108,34 @@ export async function* snapshotSource(
       `DCB context ${store.name} has no aggregate snapshots, and snapshots stored by key cannot be searched. Search its events instead`
     )
   const added = new Map<string, { id: string; sequence: number }>()
+  let addedWeight = 0
   const watch = stored.watch((id, sequence) => {
-    if ((aggregateId ?? id) === id && added.size <= addedMax) added.set(`${sequence} ${id}`, { id, sequence })
+    const key = `${sequence} ${id}`
+    if ((aggregateId ?? id) !== id || addedWeight > addedMax || added.has(key)) return
+    added.set(key, { id, sequence })
+    addedWeight += weightOf(id)
   })
   let count = 0
   try {
     for await (const id of aggregateId === undefined ? aggregatesWithSnapshots(store) : [aggregateId]) {
       for await (const snapshots of snapshotsOf(store, id, { from: 0, to: Number.MAX_SAFE_INTEGER })) {
-        for (const snapshot of snapshots) added.delete(`${scanEvent(snapshot).sequenceNumber} ${id}`)
+        // Once the limit is exceeded, new snapshots have been missed, and the search must fail.
+        for (const snapshot of addedWeight > addedMax ? [] : snapshots)
+          if (added.delete(`${scanEvent(snapshot).sequenceNumber} ${id}`)) addedWeight -= weightOf(id)
         yield* batchesOf(snapshots, count)
         count += snapshots.length
       }
     }
     do {
       yield 'caughtUp'
-      if (added.size > addedMax)
+      if (addedWeight > addedMax)
         throw new ServerError(
           'AXONIQ-2002',
           'Snapshots are being stored faster than the search can read them. Search a single aggregate, or turn off live updates'
         )
       const news = [...added.values()]
       added.clear()
+      addedWeight = 0
       for (const { id, sequence } of news)
         for await (const events of snapshotsOf(store, id, { from: sequence, to: sequence }))
           yield { firstToken: count++, events }
@@ -135,6 +144,8 @@ export async function* snapshotSource(
     watch.stop()
   }
 }
+
+const weightOf = (aggregateId: string) => 1 + Math.floor(aggregateId.length / ID_LENGTH_PER_SNAPSHOT)
 
 async function* aggregatesWithSnapshots(store: ContextStore): AsyncGenerator<string> {
   let ids: string[] = []

@@ -43,7 +43,12 @@ export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/delivery/consumer.js'
 export { type StreamApi, StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
-export { EventSelector, type StreamOptions } from './features/streams/stream-options.js'
+export {
+  EventSelector,
+  type SelectedRun,
+  type SelectionRequest,
+  type StreamOptions
+} from './features/streams/stream-options.js'
 export type { StreamStatus } from './features/streams/stream-status.js'
 
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'

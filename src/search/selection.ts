@@ -6,7 +6,8 @@ import { jsonPath } from './expressions/json-path.js'
 import { xmlPath } from './expressions/xml-path.js'
 import { FILTER_FUNCTIONS } from './pipeline/stages.js'
 import { Parser } from './syntax/parser.js'
-import { QueryError } from './syntax/query-error.js'
+import { isLimitError, QueryError } from './syntax/query-error.js'
+import { joinTexts } from './values/text.js'
 import { isTrue, toText, type Value } from './values/value.js'
 
 /** The location of the sequence key in payloads of one type. */
@@ -28,7 +29,7 @@ export type SelectionResult = boolean | number
 
 /**
  * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. A condition that throws during evaluation counts as false.
- * The returned function has no time limit, so it must not run on the node's main thread.
+ * The returned function throws AXONIQ-2002 at a size limit. It has no time limit, so it must not run on the node's main thread.
  */
 export function compileSelection({
   filter,
@@ -75,14 +76,15 @@ function compilePath({ format, path }: PayloadPath): (document: string) => Value
 
 /** Converts a path result to a key. Some paths yield a list; a single-element list gives the same key as its element. */
 function keyText(value: Value): string {
-  return value === null ? '' : Array.isArray(value) ? value.map(toText).join() : toText(value)
+  return value === null ? '' : Array.isArray(value) ? joinTexts(value, toText) : toText(value)
 }
 
 /** Returns null if `evaluate` throws. A context may contain payloads of any shape, and an unexpected payload must not stall a stream. */
 function orNull<T>(evaluate: () => T): T | null {
   try {
     return evaluate()
-  } catch {
+  } catch (error) {
+    if (isLimitError(error)) throw error
     return null
   }
 }

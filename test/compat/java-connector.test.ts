@@ -11,7 +11,7 @@ for (const version of ['2025.2.1', '4.6.3']) {
     const server = await ServerProcess.start()
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
-    reportChecks(t, await client(version, server, 'all'), 25)
+    reportChecks(t, await client(version, server, 'all'), 26)
   })
 
   t.test(

@@ -119,6 +119,7 @@ export const SLOW_FILES = [
   'test/plugins/tls/ports.test.ts',
   'test/plugins/tls/recipes.test.ts',
   'test/plugins/tls/renewal.test.ts',
+  'test/search/filter-isolation.test.ts',
   'test/search/two-nodes.test.ts',
   'test/simulation/cluster/',
   'test/simulation/simulation.test.ts',

@@ -1,12 +1,15 @@
 import t from 'tap'
+import { AGGREGATE_FUNCTIONS } from '../../src/search/expressions/aggregates.js'
 import { Compiler } from '../../src/search/expressions/compiler.js'
 import { EVENT_COLUMNS, eventColumnReader } from '../../src/search/expressions/event-columns.js'
+import { FUNCTIONS } from '../../src/search/expressions/functions.js'
 import { Search, type SearchOptions } from '../../src/search/index.js'
 import { Parser } from '../../src/search/syntax/parser.js'
 import { toText } from '../../src/search/values/value.js'
 import { TaggedEvent } from '../../src/wire/generated/dcb.js'
-import { Event } from '../../src/wire/generated/event.js'
+import { Event, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import {
+  decodeMessage,
   encodeMessage,
   encodeTypedMap,
   readEmbeddedMessage,
@@ -108,6 +111,47 @@ t.test('evaluates expressions', async t => {
     t.equal(toText(eventExpression(expression)(event(ORDER), 3)), expected, expression)
 })
 
+t.test('each function and column has the wire type that clients expect', async t => {
+  const json = (path: string) => `jsonpath(payloadData, "${path}")`
+  const whole = json('$.lines[1].n')
+  const expressions = {
+    textValue: [
+      '"a"; [1]; list(1); "a" + 1; upper("a"); lower("a"); substring("ab", 1); left("a", 1); right("a", 1); concat([1], "")',
+      'formatdate(0); year(0); month(0); week(0); day(0); hour(0); minute(0); min(payloadType); metadata("a.b")',
+      'timestamp; metaData; eventIdentifier; aggregateIdentifier; aggregateType; payloadType; payloadRevision; payloadData',
+      `${json('$.lines')}; ${json('$.lines[0]')}; ${json('$..n')}; jsonpath('{"a":"1"}', "a")`,
+      'xpath("<a>1</a>", "/a"); xpath("<a>1</a>", "/a", "STRING"); xpath("<a/>", "/a", "NODE"); xpath("<a/>", "/a", "NODESET")'
+    ],
+    numberValue: [
+      '1; 1e2; 1 + 1; 1 - 1; 2 * 2; 7 / 2; 7.5 % 2; length("a"); token; aggregateSequenceNumber; metaData.big',
+      'count(); min(1); max(1); sum(1); avg(1.0); xpath("<a>1</a>", "/a", "NUMBER")',
+      `${json('$.id')}; jsonpath("1152921504606846976", "$"); ${whole} % 2`
+    ],
+    doubleValue: [
+      '1.0; 1.5 + 1; 7.0 / 2; 1e19; avg(1.5); metaData.ratio; xpath("<a>1.5</a>", "/a", "NUMBER")',
+      `${whole}; ${json('$.total')}; jsonpath("0", "$"); jsonpath("-1e18", "$"); jsonpath("1e30", "$")`,
+      `max(${whole}); sum(${whole}); ${whole} * 2; 1 - ${whole}`
+    ],
+    booleanValue: [
+      '1 = 1; 1 != 1; 1 <> 1; 1 < 1; 1 <= 1; 1 > 1; 1 >= 1; 1 in [1]; 1 and 1; 1 or 1; not 1; contains(1, 1); match(1, "1")',
+      `metaData.flag; ${json('$.paid')}`
+    ],
+    none: [`metaData.none; ${json('$.none')}`]
+  }
+  const tested = new Set<string>()
+  for (const [type, lines] of Object.entries(expressions))
+    for (const expression of lines.flatMap(line => line.split('; '))) {
+      const [term] = new Parser(expression).query(0).stages
+      if (term?.kind === 'call') tested.add(term.name)
+      const search = start(`select(${expression} as v)`)
+      search.add(event(ORDER), 0)
+      const { data } = decodeMessage(QueryEventsResponse, search.waiting.take(1, 1)[0]!)
+      t.equal(data?.$case === 'row' && (data.value.values.v?.data?.$case ?? 'none'), type, expression)
+    }
+  const untested = [...FUNCTIONS.keys(), ...AGGREGATE_FUNCTIONS.keys()].filter(name => !tested.has(name))
+  t.same(untested, [], 'every function is covered')
+})
+
 t.test('the result table does not depend on how often changes are fetched', async t => {
   for (const [query, expected] of Object.entries({
     'select(token)': '2 3 4 5',
@@ -176,6 +220,7 @@ t.test('an error reports its position and what was expected', async t => {
     'match(token, "(a)\\1")': /linear time/,
     'select(jsonpath(token, "$[?match(@, \'(a+)+b\')]"))': /linear time/,
     'select(jsonpath(token, "$[(process.exit())]"))': /character 8 .*jsonpath failed/,
+    [`select(1.5 as n)${' | select(n * n as n)'.repeat(40)}`]: /more than 4000 digits/,
     'select(1 / token)': /character 10 .*zero \(event e\)/
   }))
     t.throws(() => tableOf(query), { code: 'AXONIQ-2511', message }, query.slice(0, 50))
@@ -191,6 +236,44 @@ t.test('limits the number of groups and the size of rows', async t => {
   const [row] = plain.waiting.take(1, 1)
   t.ok(row!.length <= 4096)
   t.match(row!.toString(), /… \(\d+ more bytes\).*Paid/s)
+})
+
+t.test('a row is truncated before it is encoded, and its long strings get equal shares', async t => {
+  const columns = Array.from({ length: 20 }, () => 'a').join()
+  const search = start(`select(payloadData as a) | select(${columns}, "short")`)
+  search.add(event('é'.repeat(500_000)), 0)
+  const before = process.memoryUsage().arrayBuffers
+  const [row] = search.waiting.take(1, 1)
+  t.ok(process.memoryUsage().arrayBuffers - before < 500_000)
+  t.ok(row!.length <= 4096 && row!.length > 3000)
+  const values = new Set(readTypedMap(readEmbeddedMessage(row!, 2)!, 3).values())
+  t.match([...values], [/^é{50,}… \(\d+ more bytes\)$/, 'short'])
+})
+
+t.test('the row size limit also holds for the row as JSON', async t => {
+  for (const text of ['\x01'.repeat(3000), '€\x01'.repeat(3000), 'é\x01\x01'.repeat(3000)]) {
+    const search = start('select(payloadData)')
+    search.add(event(text), 0)
+    const [value] = readTypedMap(readEmbeddedMessage(search.waiting.take(1, 1)[0]!, 2)!, 3).values()
+    t.ok(Buffer.byteLength(JSON.stringify(value)) <= 4096)
+    t.ok(text.startsWith(String(value).replace(/… \(\d+ more bytes\)$/, '')))
+  }
+})
+
+t.test('refuses to build a huge string', async t => {
+  const million = `select("x" as a)${' | select(a + a as a)'.repeat(20)}`
+  const list = `[${Array(33).fill('a')}]`
+  for (const stages of [
+    ' | select(a + a as a)'.repeat(6),
+    ` | select(concat(${list}, ""))`,
+    ` | select(concat([${Array(34).fill(1)}], a))`,
+    ` | select(${list})`,
+    ` | groupby(${list})`
+  ])
+    t.throws(() => start(million + stages).add(event(''), 0), {
+      code: 'AXONIQ-2002',
+      message: /builds a string/
+    })
 })
 
 t.test('an event with tags has the same columns', async t => {

@@ -3,16 +3,18 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { getPriority } from 'node:os'
 import t from 'tap'
 import { Evaluator } from '../../plugins/search/evaluator.js'
+import { MemoryMonitor } from '../../plugins/search/memory-monitor.js'
 import { PooledEventSelector } from '../../plugins/search/pooled-event-selector.js'
 import { type SearchLimits, SearchManager } from '../../plugins/search/search-manager.js'
-import { ManualClock } from '../../src/kernel/index.js'
+import { ManualClock, systemClock } from '../../src/kernel/index.js'
+import { testEvent } from '../support/event-client.js'
 
-const LIMITS = { concurrentMax: 2, heapBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
+const LIMITS = { concurrentMax: 2, rssBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
 
 t.test('does not signal a process that failed to spawn, because the signal would reach the node', async t => {
   const signals = t.capture(ChildProcess.prototype, 'kill')
   t.intercept(process, 'execPath', { value: '/nowhere' })
-  const evaluator = new Evaluator(LIMITS)
+  const evaluator = new Evaluator(LIMITS, systemClock)
   evaluator.kill()
   t.equal(signals().length, 0)
   await t.rejects(evaluator.run('take', 1), /search process failed/)
@@ -22,7 +24,7 @@ t.test('limits process spawns per second when a client repeatedly cancels and re
   const clock = new ManualClock()
   const searches = new SearchManager(LIMITS, clock)
   const beginAndCancel = () => {
-    const search = { waitingRows: 0, end() {} }
+    const search = { context: 'a', waitingRows: 0, end() {} }
     searches
       .admit(search)
       .run('take', 1)
@@ -40,11 +42,11 @@ t.test('one caller cannot take all search slots, unless callers cannot be distin
   // No process is spawned; the searches are only counted.
   t.intercept(process, 'execPath', { value: '/nowhere' })
   const searches = new SearchManager(
-    { ...LIMITS, concurrentMax: 4, concurrentPerCallerMax: 1 },
+    { ...LIMITS, concurrentMax: 8, concurrentPerCallerMax: 1 },
     new ManualClock()
   )
   const begin = (caller?: string) => {
-    const search = { caller, waitingRows: 0, end() {} }
+    const search = { context: 'a', caller, waitingRows: 0, end() {} }
     searches.admit(search)
     return search
   }
@@ -55,10 +57,55 @@ t.test('one caller cannot take all search slots, unless callers cannot be distin
   t.has(searches.counts, { started: 5, refused: 1 })
 })
 
+t.test('neither one context nor two can take all search slots or process starts', async t => {
+  t.intercept(process, 'execPath', { value: '/nowhere' })
+  const searches = new SearchManager({ ...LIMITS, concurrentMax: 8 }, new ManualClock())
+  const admitted = (context: string, { caller = '', cancels = false } = {}) => {
+    for (let count = 0; ; count++) {
+      const search = { context, caller: caller || undefined, waitingRows: 0, end() {} }
+      try {
+        const evaluator = searches.admit(search)
+        if (!cancels) continue
+        evaluator.kill()
+        searches.release(search)
+      } catch (error) {
+        t.match(error, { code: 'AXONIQ-1900', message: cancels ? /rate limit/ : /concurrent-max/ })
+        return count
+      }
+    }
+  }
+  t.same(
+    ['ann', 'bob'].map(caller => admitted('x', { caller, cancels: true })),
+    [10, 5]
+  )
+  t.same(
+    ['a', 'b', 'c', 'd', 'e'].map(context => admitted(context)),
+    [4, 2, 1, 1, 0]
+  )
+})
+
+t.test('when processes are too large together, the largest one of the largest context is killed', async t => {
+  const monitor = new MemoryMonitor(256 * 2 ** 20)
+  const killed: string[] = []
+  const grow = (context: string, megabytes: number) => {
+    const kill = (error?: Error) => void killed.push(`${context} ${megabytes}: ${error?.message}`)
+    const evaluator: Pick<Evaluator, 'kill' | 'onMemory'> = { kill, onMemory: undefined }
+    monitor.add(evaluator, context)
+    evaluator.onMemory!(megabytes * 2 ** 20)
+  }
+  grow('b', 256)
+  for (const megabytes of [60, 250, 130]) grow('a', megabytes)
+  t.same(killed, [])
+  grow('a', 180)
+  t.match(killed, [/^a 250: .*context a .*256 MB.*memory-max/])
+  grow('c', 210)
+  t.match(killed.slice(1), [/^b 256: .*this node .*512 MB/])
+})
+
 t.test('reuses an evaluator for the next search, and stops it after one idle minute', async t => {
   const clock = new ManualClock()
   const searches = new SearchManager(LIMITS, clock)
-  const search = { waitingRows: 0, end() {} }
+  const search = { context: 'a', waitingRows: 0, end() {} }
   const evaluator = searches.admit(search)
   searches.release(search)
   t.equal(searches.admit(search), evaluator)
@@ -67,18 +114,39 @@ t.test('reuses an evaluator for the next search, and stops it after one idle min
   await t.rejects(evaluator.run('take', 1), /search process failed/)
 })
 
-t.test('an evaluator in the background has a lower priority, and is not reused', async t => {
+t.test('an evaluator has a lower priority than the node from the start', async t => {
   let child: ChildProcess | undefined
   const onSpawn = (message: unknown) => {
     child = (message as { process: ChildProcess }).process
   }
   subscribe('child_process', onSpawn)
   t.teardown(() => unsubscribe('child_process', onSpawn))
-  const evaluator = new Evaluator(LIMITS)
+  const evaluator = new Evaluator(LIMITS, systemClock)
   t.teardown(() => evaluator.kill())
-  evaluator.moveToBackground()
-  t.equal(getPriority(child!.pid!), Math.max(10, getPriority()))
-  t.notOk(evaluator.isReusable)
+  t.equal(getPriority(child!.pid!), Math.min(19, getPriority() + 10))
+})
+
+t.test('memory outside the heap counts against the limit', async t => {
+  const add = async (query: string, megabytes: number) => {
+    const evaluator = new Evaluator({ rssBytesMax: 2 ** 27, stepTimeoutMs: 600_000 }, systemClock)
+    t.teardown(() => evaluator.kill())
+    await evaluator.run('start', {
+      query,
+      nowMs: 0,
+      hasTags: false,
+      defaultLimit: 1,
+      rowsMax: 1,
+      rowBytesMax: 1024
+    })
+    const event = testEvent('x', 0)
+    const bytes = Buffer.concat([event, Buffer.alloc(megabytes * 2 ** 20)])
+    await evaluator.run('add', { firstToken: 0, bytes, lengths: [event.length] })
+    return evaluator
+  }
+  const endless = `select(xpath("<a>${'<b/>'.repeat(30)}</a>", "${'//*['.repeat(9)}1${']'.repeat(9)}"))`
+  const exceeded = { code: 'AXONIQ-2002', message: /128 MB.*memory-max/ }
+  await t.rejects(add(process.platform === 'linux' ? endless : '', 100), exceeded)
+  t.notOk((await add('', 26)).isReusable, 'a process that has grown is not passed on')
 })
 
 t.test(
@@ -87,7 +155,7 @@ t.test(
     const clock = new ManualClock()
     const selector = new PooledEventSelector({ ...LIMITS, evaluatorsMax: 1, stepTimeoutMs: 60_000 }, clock)
     t.teardown(() => selector.stop())
-    const validate = () => selector.select({ filter: '', paths: [] }, { firstToken: 0, events: [] })
+    const validate = () => selector.check({ selection: { filter: '', paths: [] }, context: 'a', caller: '' })
     const evaluators = () =>
       [...selector.measurements()].find(({ name }) => name.endsWith('evaluators'))?.value
     await validate()
@@ -103,5 +171,5 @@ t.test(
 t.test('no search starts after shutdown', async t => {
   const searches = new SearchManager(LIMITS, new ManualClock())
   searches.stop()
-  t.throws(() => searches.admit({ waitingRows: 0, end() {} }), { code: 'AXONIQ-1500' })
+  t.throws(() => searches.admit({ context: 'a', waitingRows: 0, end() {} }), { code: 'AXONIQ-1500' })
 })

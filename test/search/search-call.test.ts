@@ -19,7 +19,7 @@ const LIMITS: SearchLimits = {
   rowsMax: 10,
   waitingRowsMax: 10,
   rowBytesMax: 4096,
-  heapBytesMax: 2 ** 27,
+  rssBytesMax: 2 ** 27,
   stepTimeoutMs: 60_000,
   timeoutMs: 60_000
 }

@@ -21,4 +21,10 @@ t.test('a live search fails when too many new snapshots are pending', async t =>
   t.equal((await source.next()).value, 'caughtUp')
   await store('b', 'c')
   await t.rejects(source.next(), { code: 'AXONIQ-2002' })
+
+  const id = 'x'.repeat(1000)
+  const ofLongId = snapshotSource(member.store, { aggregateId: id }, 2)
+  t.equal((await ofLongId.next()).value, 'caughtUp')
+  await store(id)
+  await t.rejects(ofLongId.next(), { code: 'AXONIQ-2002' }, 'a long identifier counts several times')
 })

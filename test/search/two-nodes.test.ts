@@ -6,6 +6,7 @@ import t from 'tap'
 import { BytesClient } from '../../bench/client.js'
 import { commandPermits, commandSubscription } from '../../bench/messages.js'
 import { Evaluator } from '../../plugins/search/evaluator.js'
+import { systemClock } from '../../src/kernel/index.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
@@ -21,7 +22,7 @@ const cluster = new ClusterProcesses({
   'axoniq.axonserver.accesscontrol.enabled': 'true',
   'axoniq.axonserver.accesscontrol.internal-token': 'a-token-that-the-nodes-share',
   'myelin.audit.messages': 'true',
-  'myelin.search.concurrent-max': '2',
+  'myelin.search.concurrent-max': '4',
   'myelin.search.waiting-rows-max': '50',
   'myelin.search.memory-max': '32MB'
 })
@@ -166,6 +167,7 @@ t.test('/v1/search sends columns, rows and a completion event, or an error', asy
   )
   t.match(await search('count()', '&timewindow=last+hour'), /"count":2000}}\n\nevent:done/)
   t.equal((await search('')).match(/event:row/g)?.length, 200)
+  t.match(await search(`select(${'1*'.repeat(7000)}1)`), /AXONIQ-2511.*nested too deeply/)
   t.match(await search('token >'), /^200 event:error\ndata:\[AXONIQ-2511\] At character 8/)
   const earlier = await send(`${b.url}/v1/search?query=limit(0)&liveupdates=true&clientToken=page`, USER)
   await search('limit(0)', '&clientToken=page')
@@ -309,7 +311,7 @@ t.test('a search ends on node shutdown, at its deadline, or when a step times ou
     /event:error\n.*query.timeout/.test(await search(endless))
   )
 
-  const evaluator = new Evaluator({ heapBytesMax: 2 ** 27, stepTimeoutMs: 500 })
+  const evaluator = new Evaluator({ rssBytesMax: 2 ** 27, stepTimeoutMs: 500 }, systemClock)
   t.teardown(() => evaluator.kill())
   const bytes = testEvent('x', 0)
   const started = evaluator.run('start', {

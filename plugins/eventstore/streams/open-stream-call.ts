@@ -59,10 +59,12 @@ export class OpenStreamCall implements StreamListener {
 
   async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
     const streams = this.store.feature(streamFeature)
+    const caller = this.call.rights.identity.id
     if (initializationProperties === undefined) await streams.ready()
-    else await streams.create(streamId, initializationProperties)
+    else await streams.create(streamId, initializationProperties, caller)
     if (this.#isClosed) return
     this.#consumer = streams.deliveries.join(streamId, clientId, {
+      caller,
       send: signal => this.#writer.write(signal),
       hasCapacityFor: bytes => this.#writer.hasCapacityFor(bytes),
       end: error => this.#end(error)

@@ -57,7 +57,9 @@ export function streamService(
         finalAnswers: () => new OpenSegmentTracker(),
         open: call => new OpenStreamCall(call, eventStore.get(call.context), readLimits)
       },
-      leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) => create(streamsOf(call), request)),
+      leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) =>
+        create(streamsOf(call), request, call.rights.identity.id)
+      ),
       change('UpdateStream', UpdateStreamRequest, (streams, { streamId, streamName, segments }) =>
         streams.update(streamId, { name: streamName, segments })
       ),
@@ -84,14 +86,14 @@ export function streamService(
   }
 }
 
-async function create(streams: StreamApi, request: Buffer): Promise<Buffer> {
+async function create(streams: StreamApi, request: Buffer, caller: string): Promise<Buffer> {
   const { streamId, initializationProperties } = decodeMessage(CreateStreamRequest, request)
   if (initializationProperties === undefined)
     throw new ServerError(
       'AXONIQ-2311',
       'A new persistent stream requires initialization properties, including at least the number of segments'
     )
-  const isCreated = await streams.create(streamId, initializationProperties)
+  const isCreated = await streams.create(streamId, initializationProperties, caller)
   return encodeMessage(CreateStreamResponse, {
     result: isCreated ? CreateResult.created : CreateResult.already_exists
   })

@@ -1,5 +1,5 @@
 import type { Call, Term } from '../syntax/parser.js'
-import { QueryError } from '../syntax/query-error.js'
+import { isLimitError, QueryError } from '../syntax/query-error.js'
 import { isTrue, toGroupKey, toText, type Value } from '../values/value.js'
 import { type Accumulator, AGGREGATE_FUNCTIONS } from './aggregates.js'
 import { type ColumnReader, EVENT_COLUMNS } from './event-columns.js'
@@ -114,6 +114,7 @@ function withPosition<T>({ at, name }: Call, work: () => T): T {
   try {
     return work()
   } catch (error) {
+    if (isLimitError(error)) throw error
     throw new QueryError(at, `${name} failed: ${(error as Error).message.slice(0, 400)}`)
   }
 }

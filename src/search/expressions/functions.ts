@@ -1,5 +1,6 @@
 import { RE2JS } from 're2js'
 import { add, divide, modulo, multiply, type Numeric, subtract } from '../values/numbers.js'
+import { checkTextLength, joinTexts } from '../values/text.js'
 import { compare, isTrue, requireNumber, toInteger, toText, type Value } from '../values/value.js'
 import { dateFormat } from './date-format.js'
 import { jsonPath } from './json-path.js'
@@ -32,7 +33,8 @@ export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
     '+': {
       ...plus,
       arity: [1, 2],
-      apply: (a, b) => (typeof a === 'string' ? a + toText(b ?? '') : plus.apply(a, b === undefined ? 0 : b))
+      apply: (a, b) =>
+        typeof a === 'string' ? append(a, toText(b ?? '')) : plus.apply(a, b === undefined ? 0 : b)
     },
     '-': {
       ...minus,
@@ -57,7 +59,7 @@ export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
     right: { arity: [2, 2], apply: ofText((text, count) => text.substring(text.length - count)) },
     concat: {
       arity: [2, 2],
-      apply: (list, delimiter) => (list === null ? null : itemsOf(list).map(toText).join(toText(delimiter)))
+      apply: (list, delimiter) => (list === null ? null : joinTexts(itemsOf(list), toText, toText(delimiter)))
     },
     formatdate: { arity: [1, 3], prepare: ofTime },
     year: dateField('yyyy'),
@@ -77,6 +79,11 @@ function arithmetic(alias: string, operate: (a: Numeric, b: Numeric) => Numeric)
   const apply = (a: Value, b: Value) =>
     a === null || b === null ? null : operate(requireNumber(a), requireNumber(b))
   return { arity: [2, 2] as const, alias, apply }
+}
+
+function append(text: string, suffix: string): string {
+  checkTextLength(text.length + suffix.length)
+  return text + suffix
 }
 
 function itemsOf(value: Value): Value[] {

@@ -1,6 +1,6 @@
 import { type JsonValue, query } from 'jsonpath-rfc9535'
 import { isSafeNumber, LosslessNumber, parse } from 'lossless-json'
-import { parseNumber } from '../values/numbers.js'
+import { asDouble, parseNumber } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
 
 /** `.name`, `[0]`, `['name']` or `["name"]` */
@@ -54,8 +54,10 @@ function child(json: unknown, step: string | number): unknown {
 function fromJson(json: unknown): Value {
   if (json === undefined || json === null) return null
   if (typeof json === 'string' || typeof json === 'boolean') return json
-  if (typeof json === 'number' || json instanceof LosslessNumber)
-    return parseNumber(String(json)) ?? String(json)
+  if (typeof json === 'number' || json instanceof LosslessNumber) {
+    const number = parseNumber(String(json))
+    return number === undefined ? String(json) : asDouble(number)
+  }
   if (Array.isArray(json)) return json.map(fromJson)
   return new Map(Object.entries(json).map(([key, item]) => [key, fromJson(item)]))
 }

@@ -78,10 +78,11 @@ function filter(condition: Term, columns: readonly string[]): Stage {
 function select(terms: readonly Term[], before: readonly string[]): Stage {
   const evaluate = compileAll(terms, before)
   const columns = columnsOf(terms)
+  const cellsOf = cellReader(columns)
   return {
     columns,
     connect: next => ({
-      put: row => next.put({ ...row, cells: cellsOf(columns, evaluate(row.cells)) }),
+      put: row => next.put({ ...row, cells: cellsOf(evaluate(row.cells)) }),
       remove: id => next.remove(id)
     })
   }
@@ -107,6 +108,7 @@ function group(
   const keysOf = compileAll(keys, before)
   const valuesOf = compileAll(values, before)
   const columns = columnsOf([...keys, ...values])
+  const cellsOf = cellReader(columns)
   const groups = new Map<string, { id: RowId; accumulators: Accumulator[] }>()
   const groupOf = (keyValues: Value[]) => {
     const key = toGroupKey(keyValues)
@@ -127,7 +129,7 @@ function group(
         next.put({
           id,
           sort: keyValues,
-          cells: cellsOf(columns, [...keyValues, ...valuesOf(cells, accumulators)])
+          cells: cellsOf([...keyValues, ...valuesOf(cells, accumulators)])
         })
       },
       remove: () => {}
@@ -146,14 +148,18 @@ function compileAll(terms: readonly Term[], columns: readonly string[]) {
 /** Returns the column names. Duplicate names get a numeric suffix, because a row is sent as a map. */
 function columnsOf(terms: readonly Term[]): string[] {
   const names = new Set<string>()
+  const lastSuffixes = new Map<string, number>()
   for (const alias of terms.map(resultColumnName)) {
     let name = alias
-    for (let number = 2; names.has(name); number++) name = `${alias}_${number}`
+    let suffix = lastSuffixes.get(alias) ?? 1
+    while (names.has(name)) name = `${alias}_${++suffix}`
+    lastSuffixes.set(alias, suffix)
     names.add(name)
   }
   return [...names]
 }
 
-function cellsOf(columns: readonly string[], values: readonly Value[]): ColumnReader {
-  return column => values[columns.indexOf(column)] ?? null
+function cellReader(columns: readonly string[]): (values: readonly Value[]) => ColumnReader {
+  const indexes = new Map(columns.map((column, index) => [column, index]))
+  return values => column => values[indexes.get(column) ?? -1] ?? null
 }

@@ -6,3 +6,8 @@ export class QueryError extends ServerError {
     super('AXONIQ-2511', `At character ${at + 1} of the query: ${reason}`)
   }
 }
+
+/** Returns whether evaluation stopped at a memory limit (AXONIQ-2002), which says nothing about the query's result. */
+export function isLimitError(error: unknown): boolean {
+  return error instanceof ServerError && error.code === 'AXONIQ-2002'
+}

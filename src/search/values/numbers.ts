@@ -1,8 +1,12 @@
-/** An exact decimal, `units` × 10^−`scale`. The scale is preserved because it determines how division rounds. */
+/**
+ * An exact decimal, `units` × 10^−`scale`. The scale is preserved because it determines how division rounds. If `isDouble` is set, clients
+ * receive the number as a double even if it is whole.
+ */
 export class Decimal {
   constructor(
     readonly units: bigint,
-    readonly scale: number
+    readonly scale: number,
+    readonly isDouble = false
   ) {}
 
   toString(): string {
@@ -15,8 +19,11 @@ export class Decimal {
 /** A numeric value. A `number` is always a safe integer. */
 export type Numeric = number | Decimal
 
-/** Maximum number of digits in a number. This is enough to represent any double. */
+/** Maximum number of digits in a parsed number. This is enough to represent any double. */
 const DIGITS_MAX = 400
+/** Maximum number of digits in a computed number. Each multiplication can double their count. */
+const RESULT_DIGITS_MAX = 4000
+const RESULT_UNITS_LIMIT = 10n ** BigInt(RESULT_DIGITS_MAX)
 const AVERAGE_SCALE = 8
 
 /** Parses a decimal number. Returns undefined if the text is not a number or has too many digits. */
@@ -35,6 +42,12 @@ export function toNumeric(units: bigint, scale = 0): Numeric {
   return scale === 0 && Number.isSafeInteger(Number(units)) ? Number(units) : new Decimal(units, scale)
 }
 
+/** Marks a number as one that clients receive as a double. Its value stays exact. */
+export function asDouble(value: Numeric): Decimal {
+  const { units, scale } = decimal(value)
+  return new Decimal(units, scale, true)
+}
+
 export function compareNumbers(left: Numeric, right: Numeric): number {
   if (typeof left === 'number' && typeof right === 'number') return left - right
   const [a, b] = aligned(left, right)
@@ -43,7 +56,7 @@ export function compareNumbers(left: Numeric, right: Numeric): number {
 
 export function add(left: Numeric, right: Numeric): Numeric {
   const [a, b, scale] = aligned(left, right)
-  return toNumeric(a + b, scale)
+  return resultOf([left, right], a + b, scale)
 }
 
 export function subtract(left: Numeric, right: Numeric): Numeric {
@@ -52,13 +65,13 @@ export function subtract(left: Numeric, right: Numeric): Numeric {
 
 export function multiply(left: Numeric, right: Numeric): Numeric {
   const [a, b] = [decimal(left), decimal(right)]
-  return toNumeric(a.units * b.units, a.scale + b.scale)
+  return resultOf([a, b], a.units * b.units, a.scale + b.scale)
 }
 
 /** Divides, rounding half up to the dividend's scale: 7 / 2 is 4, and 7.0 / 2 is 3.5. */
 export function divide(left: Numeric, right: Numeric): Numeric {
   const [a, b] = [decimal(left), decimal(right)]
-  return toNumeric(quotient(a.units * powerOfTen(b.scale), b.units, 'up'), a.scale)
+  return resultOf([a, b], quotient(a.units * powerOfTen(b.scale), b.units, 'up'), a.scale)
 }
 
 /** Returns the remainder of dividing the integer parts. */
@@ -76,6 +89,14 @@ export function average(sum: Numeric, count: number): Numeric {
 export function withoutTrailingZeros({ units, scale }: Decimal): Numeric {
   for (; scale > 0 && units % 10n === 0n; scale--) units /= 10n
   return toNumeric(units, scale)
+}
+
+/** Returns the result of an operation, which is a double if any operand is one. Throws if it has too many digits. */
+function resultOf(operands: readonly Numeric[], units: bigint, scale: number): Numeric {
+  if (scale > RESULT_DIGITS_MAX || absolute(units) >= RESULT_UNITS_LIMIT)
+    throw new Error(`the result has more than ${RESULT_DIGITS_MAX} digits`)
+  const isDouble = operands.some(operand => operand instanceof Decimal && operand.isDouble)
+  return isDouble ? new Decimal(units, scale, true) : toNumeric(units, scale)
 }
 
 function quotient(dividend: bigint, divisor: bigint, half: 'up' | 'down'): bigint {

@@ -1,13 +1,14 @@
 import { compareNumbers, Decimal, type Numeric, parseNumber, withoutTrailingZeros } from './numbers.js'
+import { joinTexts } from './text.js'
 
 /** The result of an expression. A `Date` is always valid; it compares as epoch milliseconds and is displayed in ISO 8601 format. */
 export type Value = null | boolean | string | Numeric | Date | Value[] | Map<string, Value>
 
-/** Converts a value to a string. Lists and maps are rendered as JSON. */
+/** Converts a value to a string. Lists and maps are rendered as JSON. Throws AXONIQ-2002 if the string would be too long. */
 export function toText(value: Value): string {
   if (value instanceof Date) return value.toISOString()
-  if (Array.isArray(value)) return `[${value.map(jsonOf)}]`
-  if (value instanceof Map) return `{${[...value].map(([key, item]) => `${jsonOf(key)}:${jsonOf(item)}`)}}`
+  if (Array.isArray(value)) return `[${joinTexts(value, jsonOf)}]`
+  if (value instanceof Map) return `{${joinTexts(value, ([key, item]) => `${jsonOf(key)}:${jsonOf(item)}`)}}`
   return String(value)
 }
 
@@ -51,7 +52,7 @@ export function compare(left: Value, right: Value): number {
 
 /** Returns a string that is the same for equal values of the same type. */
 export function toGroupKey(values: readonly Value[]): string {
-  return values.map(value => jsonOf(value instanceof Decimal ? withoutTrailingZeros(value) : value)).join()
+  return joinTexts(values, value => jsonOf(value instanceof Decimal ? withoutTrailingZeros(value) : value))
 }
 
 function jsonOf(value: Value): string {

@@ -15,7 +15,7 @@ const BY_PROPERTY = 'PropertySequencingPolicy'
 
 async function open(t: Test, stepTimeoutMs: number, events: Buffer[]) {
   const selector = new PooledEventSelector(
-    { evaluatorsMax: 2, heapBytesMax: 2 ** 27, stepTimeoutMs },
+    { evaluatorsMax: 4, rssBytesMax: 2 ** 27, stepTimeoutMs },
     systemClock
   )
   t.teardown(() => selector.stop())
@@ -65,6 +65,15 @@ t.test('policies and filters determine the segment of each event, for any payloa
     [',,,,', 'SequentialPolicy'],
     ['north,north,south,,', 'MetaDataSequencingPolicy', 'tenant'],
     ['north\n,north\n,south\n,\n,\n', 'MetadataSequencingPolicy', 'tenant', 'absent'],
+    [
+      '\n\nnorth\n,\n\nnorth\n,\n\nsouth\n,\n\n\n,\n\n\n',
+      'MetadataSequencingPolicy',
+      'a',
+      'b',
+      'a',
+      'tenant',
+      'c'
+    ],
     ['k,k,c,/0,d', ...json, BY_PROPERTY, ...xml, 'SequentialPerAggregatePolicy'],
     ['k,k,,,', ...json, 'SequentialPolicy', ...xml, 'SequentialPolicy'],
     ['k,north,south,,', ...json, 'MetaDataSequencingPolicy', 'tenant']
@@ -83,7 +92,9 @@ t.test('policies and filters determine the segment of each event, for any payloa
   await t.rejects(read('', BY_PROPERTY, 'XML', 'Xml', '//['), { code: 'AXONIQ-2511', message: /XML path/ })
 
   const checks = await Promise.allSettled(
-    range(0, 1001).map(() => selector.select({ filter: '', paths: [] }, { firstToken: 0, events: [] }))
+    range(0, 1001).map(() =>
+      selector.check({ selection: { filter: '', paths: [] }, context: 'a', caller: '' })
+    )
   )
   t.equal(
     checks.findIndex(({ status }) => status === 'rejected'),
@@ -94,7 +105,7 @@ t.test('policies and filters determine the segment of each event, for any payloa
 
 t.test('an event whose path evaluation times out goes to all segments, and the stream continues', async t => {
   const hostile = `<a>${'<b/>'.repeat(200)}</a>`
-  const { read } = await open(t, 5000, [eventOf('a', 'Xml', hostile), eventOf('b', 'Xml', '<a/>')])
+  const { read } = await open(t, 1500, [eventOf('a', 'Xml', hostile), eventOf('b', 'Xml', '<a/>')])
   const slow = read('', BY_PROPERTY, 'XML', 'Xml', 'count(//*[//*[//*[//*[//*[//*]]]]])')
   const other = read('token = 1')
   t.same((await Promise.race([slow, other])).tokens, [1], 'other streams do not wait for it')

@@ -3,7 +3,7 @@ import type { EventRun } from '../../../storage/index.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
 import { createSequencingPolicy, type SequencingPolicy } from './sequencing-policy.js'
 import { invalidRequestError } from './stream-errors.js'
-import type { EventSelector } from './stream-options.js'
+import type { EventSelector, SelectedRun, SelectionRequest } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
 
 /** Sentinel hash for an event that the filter excludes. */
@@ -15,47 +15,74 @@ export const NO_SEGMENT = -1
 export const ALL_SEGMENTS = -2
 
 const CACHED_RUNS_MAX = 64
+/** At 8 bytes per hash, the caches of a context's 1,000 streams take at most 32 MB. */
+const CACHED_HASHES_MAX = 4000
+
+type Requester = Omit<SelectionRequest, 'selection'>
 
 /** Applies a stream's filter and sequencing policy to events. The resulting hash of each event determines its segment. */
 export class EventPartitioner {
   /** Called for each event whose filter or path evaluation exceeded its limits. Such an event is still delivered. */
   onUndecided: ((token: number) => void) | undefined
   readonly #policy: SequencingPolicy
-  readonly #select: ((run: EventRun) => ReturnType<EventSelector['select']>) | undefined
+  readonly #selection: Selection
+  /** Undefined if the stream has neither a filter nor payload paths. */
+  readonly #selector: EventSelector | undefined
   /** Caches recent results. Segments often read the same events shortly after each other, and need not evaluate them again. */
   readonly #cache: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
+  #cachedHashes = 0
 
   /** Throws AXONIQ-2311 if the definition is invalid or this node does not support it. */
   constructor({ policy, parameters, filter }: StreamDefinition, selector: EventSelector | undefined) {
     this.#policy = createSequencingPolicy(policy, parameters)
-    const selection: Selection = { filter, paths: this.#policy.paths }
-    if (filter.trim() === '' && selection.paths.length === 0) return
+    this.#selection = { filter, paths: this.#policy.paths }
+    if (filter.trim() === '' && this.#policy.paths.length === 0) return
     if (selector === undefined)
       throw invalidRequestError(
         'Filters and PropertySequencingPolicy require the "search" plugin. Add it to myelin.plugins on every node'
       )
-    this.#select = run => selector.select(selection, run)
+    this.#selector = selector
   }
 
   /** Rejects with AXONIQ-2511 if the filter or a path cannot be parsed. */
-  async check(): Promise<void> {
-    await this.#select?.({ firstToken: 0, events: [] })
+  async check(requester: Requester): Promise<void> {
+    await this.#selector?.check({ ...requester, selection: this.#selection })
   }
 
-  /** Returns the sequence key hashes for a non-empty prefix of `run`. `run` must not be empty. */
-  async hashEvents(run: EventRun): Promise<readonly number[]> {
-    const { firstToken, events } = run
-    for (const cached of this.#cache) {
-      const offset = firstToken - cached.firstToken
-      if (offset >= 0 && offset < cached.hashes.length)
-        return cached.hashes.slice(offset, offset + events.length)
+  /**
+   * Calls `read` for the events from `fromToken` on, and returns them with the sequence key hashes of a prefix. The prefix has at least one
+   * event, unless there are none.
+   */
+  async hashEvents(
+    fromToken: number,
+    read: () => Promise<EventRun>,
+    requester: Requester
+  ): Promise<{ run: EventRun; hashes: readonly number[] }> {
+    if (this.#selector === undefined || this.#cached(fromToken, 1) !== undefined) {
+      const run = await read()
+      const hashes = this.#cached(run.firstToken, run.events.length)
+      if (hashes !== undefined) return { run, hashes }
+      if (this.#selector === undefined) return this.#hashRun({ run, results: run.events.map(() => true) })
     }
-    const hashes =
-      this.#select === undefined
-        ? events.map((event, i) => this.#hashOf(event, firstToken + i, true))
-        : (await this.#select(run)).map((result, i) => this.#hashOf(events[i]!, firstToken + i, result))
-    if (this.#cache.push({ firstToken, hashes }) > CACHED_RUNS_MAX) this.#cache.shift()
-    return hashes
+    return this.#hashRun(await this.#selector.select({ ...requester, selection: this.#selection }, read))
+  }
+
+  #cached(token: number, countMax: number): readonly number[] | undefined {
+    for (const { firstToken, hashes } of this.#cache) {
+      const offset = token - firstToken
+      if (offset >= 0 && offset < hashes.length) return hashes.slice(offset, offset + countMax)
+    }
+    return undefined
+  }
+
+  #hashRun({ run, results }: SelectedRun): { run: EventRun; hashes: readonly number[] } {
+    const { firstToken, events } = run
+    const hashes = results.map((result, i) => this.#hashOf(events[i]!, firstToken + i, result))
+    this.#cache.push({ firstToken, hashes })
+    this.#cachedHashes += hashes.length
+    while (this.#cache.length > CACHED_RUNS_MAX || this.#cachedHashes > CACHED_HASHES_MAX)
+      this.#cachedHashes -= this.#cache.shift()!.hashes.length
+    return { run, hashes }
   }
 
   #hashOf(stored: Buffer, token: number, result: SelectionResult | 'undecided'): number {

@@ -44,29 +44,43 @@ function policyNamed(name: string): (parameters: readonly string[]) => HashFunct
 
 /** Parameters come in groups of four. Only the last group's fallback policy is used, and any remaining values are its parameters. */
 function byProperty(parameters: readonly string[]): SequencingPolicy {
-  const [formatName = '', payloadType, path, fallback = '', ...rest] = parameters
-  const format = formatOf(formatName)
-  if (format === undefined || !payloadType || !path)
-    throw invalidRequestError(
-      `${BY_PROPERTY} requires groups of four parameters: JSON or XML, a payload type, a JSONPath or XPath, and a fallback policy for all other events`
-    )
-  if (fallback !== BY_PROPERTY) policyNamed(fallback)
-  const others =
-    formatOf(rest[0] ?? '') === undefined ? createSequencingPolicy(fallback, rest) : byProperty(rest)
-  return { paths: [{ format, payloadType, path }, ...others.paths], hashOf: others.hashOf }
+  const paths: PayloadPath[] = []
+  for (let next = 4; ; next += 4) {
+    const [formatName = '', payloadType, path, fallback = ''] = parameters.slice(next - 4, next)
+    const format = formatOf(formatName)
+    if (format === undefined || !payloadType || !path)
+      throw invalidRequestError(
+        `${BY_PROPERTY} requires groups of four parameters: JSON or XML, a payload type, a JSONPath or XPath, and a fallback policy for all other events`
+      )
+    paths.push({ format, payloadType, path })
+    if (fallback === BY_PROPERTY) continue
+    const policy = policyNamed(fallback)
+    if (formatOf(parameters[next] ?? '') === undefined)
+      return { paths, hashOf: policy(parameters.slice(next)) }
+  }
 }
 
 function formatOf(formatName: string): PayloadPath['format'] | undefined {
   return (['JSON', 'XML'] as const).find(format => format === formatName.toUpperCase())
 }
 
+/** The sequence key has one line per metadata key. It is built from the event's entries, because a policy may list thousands of keys. */
 function byMetaData(parameters: readonly string[]): HashFunction {
   if (parameters.length === 0)
     throw invalidRequestError('MetaDataSequencingPolicy requires at least one metadata key as a parameter')
-  const keys = [...new Set(parameters)]
+  const lines = new Map([...new Set(parameters)].map((key, line) => [key, line]))
   return event => {
-    const metaData = readTypedMap(event, META_DATA_FIELD)
-    return crc32(keys.map(key => metaData.get(key)).join('\n'))
+    const entries = [...readTypedMap(event, META_DATA_FIELD)]
+      .filter(([key]) => lines.has(key))
+      .map(([key, value]) => ({ line: lines.get(key)!, value }))
+      .sort((a, b) => a.line - b.line)
+    let text = ''
+    let lastLine = 0
+    for (const { line, value } of entries) {
+      text += '\n'.repeat(line - lastLine) + (value ?? '')
+      lastLine = line
+    }
+    return crc32(text + '\n'.repeat(lines.size - 1 - lastLine))
   }
 }
 

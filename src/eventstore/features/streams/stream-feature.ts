@@ -46,8 +46,8 @@ export class StreamApi {
     await this.store.requireFeatureVersion(STREAM_FEATURE_VERSION, 'Persistent streams')
   }
 
-  /** Creates a stream. Returns false, and changes nothing, if it already exists. */
-  async create(id: string, properties: InitializationProperties): Promise<boolean> {
+  /** Creates a stream. Returns false, and changes nothing, if it already exists. `caller` is an identity id. */
+  async create(id: string, properties: InitializationProperties, caller = ''): Promise<boolean> {
     const { segments, initialPosition, sequencingPolicy, filter, streamName } = properties
     const definition = {
       name: streamName || id,
@@ -66,7 +66,7 @@ export class StreamApi {
     checkName('id', id)
     this.#checkSegments(segments)
     checkDefinition(definition)
-    await new EventPartitioner(definition, this.options.selector).check()
+    await new EventPartitioner(definition, this.options.selector).check({ context: this.store.name, caller })
     const { streamsMax } = this.options
     return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
   }

@@ -28,14 +28,29 @@ export const DEFAULT_STREAM_OPTIONS: StreamOptions = {
   bufferMs: 0
 }
 
-/** Evaluates filters and payload paths off the main thread, because clients control both the expressions and the payloads. */
-export interface EventSelector {
-  /**
-   * Returns the results for a prefix of the run. The prefix has at least one event, unless the run is empty. `undecided` means that
-   * evaluating the event exceeded the time or memory limit. Rejects with AXONIQ-2511 if the selection cannot be parsed. A stream always
-   * passes the same `selection` object.
-   */
-  select(selection: Selection, run: EventRun): Promise<readonly (SelectionResult | 'undecided')[]>
+/** A selection, and the context and caller whose share of the evaluators it uses. A stream always passes the same `selection` object. */
+export interface SelectionRequest {
+  readonly selection: Selection
+  readonly context: string
+  /** The caller's identity id. */
+  readonly caller: string
+  /** Aborted when the result is no longer needed. */
+  readonly signal?: AbortSignal | undefined
 }
 
-export const EventSelector = token<EventSelector>('eventstore/EventSelector@1')
+/** Events, and the results for a prefix of them. `undecided` means that evaluating the event exceeded the time or memory limit. */
+export interface SelectedRun {
+  readonly run: EventRun
+  /** Has at least one result, unless the run is empty. */
+  readonly results: readonly (SelectionResult | 'undecided')[]
+}
+
+/** Evaluates filters and payload paths off the main thread, because clients control both the expressions and the payloads. */
+export interface EventSelector {
+  /** Rejects with AXONIQ-2511 if the selection cannot be parsed. */
+  check(request: SelectionRequest): Promise<void>
+  /** Waits for the request's turn, and then evaluates the events that `read` returns. It calls `read` again for each retry. */
+  select(request: SelectionRequest, read: () => Promise<EventRun>): Promise<SelectedRun>
+}
+
+export const EventSelector = token<EventSelector>('eventstore/EventSelector@2')

@@ -202,20 +202,25 @@ export const MYELIN_PROPERTIES = [
     int(
       '.search.concurrent-max',
       8,
-      'Maximum number of concurrent searches on a node. Each search runs in its own process.',
+      'Maximum number of concurrent searches on a node. Each search runs in its own process. One context may use half of them.',
       {
         min: 0
       }
     ),
     int(
       '.search.concurrent-per-caller-max',
-      4,
+      3,
       'Maximum number of concurrent searches on a node per user or application. Applies only with access control.',
       { min: 1 }
     ),
-    dataSize('.search.memory-max', '256MB', 'Maximum heap size of a search process.', {
-      min: 32 * 1024 * 1024
-    }),
+    dataSize(
+      '.search.memory-max',
+      '256MB',
+      'Maximum resident memory of a search or filter process, and of the combined growth of the processes of one context. A process may always use 96MB.',
+      {
+        min: 32 * 1024 * 1024
+      }
+    ),
     int(
       '.search.rows-max',
       100_000,
@@ -239,7 +244,7 @@ export const MYELIN_PROPERTIES = [
     duration(
       '.search.step-timeout',
       10_000,
-      'Time limit for a search to process 64KB of events (or one larger event). A search that exceeds the limit fails.',
+      'CPU time limit for a search to process 64KB of events (or one larger event). A search that exceeds the limit fails.',
       { min: 1, max: 2_147_483_647 }
     )
   ]),

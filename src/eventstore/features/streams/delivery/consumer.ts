@@ -4,6 +4,8 @@ import type { ProgressWriter } from './progress-writer.js'
 
 /** The transport to one client of a persistent stream. */
 export interface ConsumerSink {
+  /** The client's identity id. */
+  readonly caller: string
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
   /** Returns whether an event of this size can be sent now. If not, wait until `resume` is called or a `send` returns true. */
@@ -49,6 +51,10 @@ export class Consumer implements LeaseHolder {
     private readonly sink: ConsumerSink
   ) {
     this.clientId = truncate(clientId)
+  }
+
+  get caller(): string {
+    return this.sink.caller
   }
 
   addPermits(segment: number, count: number): void {

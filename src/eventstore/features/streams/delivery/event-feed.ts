@@ -26,10 +26,10 @@ const ROUNDS_PER_ROTATION = 4
  */
 export class EventFeed {
   readonly #partitioner: EventPartitioner
+  readonly #stopped = new AbortController()
   #reader: { readonly segments: EventSegments; readonly cursor: EventCursor } | undefined
   #rounds = 0
   #isRunning = false
-  #isStopped = false
 
   constructor(
     private readonly deps: EventFeedDeps,
@@ -55,8 +55,12 @@ export class EventFeed {
   }
 
   stop(): void {
-    this.#isStopped = true
+    this.#stopped.abort()
     this.deps.store.options.tail.forget(this.wake)
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopped.signal.aborted
   }
 
   #round(): void {
@@ -85,9 +89,12 @@ export class EventFeed {
 
   async #serve(lease: Lease): Promise<void> {
     try {
-      const run = await this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken))
+      const { run, hashes } = await this.#partitioner.hashEvents(
+        lease.nextToken,
+        () => this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken)),
+        { context: this.deps.store.name, caller: lease.consumer.caller, signal: this.#stopped.signal }
+      )
       if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
-      const hashes = run.events.length === 0 ? [] : await this.#partitioner.hashEvents(run)
       await this.#queueSend(() => this.#distribute(run, hashes))
     } catch (error) {
       if (!this.#isStopped) lease.consumer.end(error)

@@ -2,6 +2,8 @@ import type { Timer } from '../../../../kernel/index.js'
 
 /** The client that holds a lease. */
 export interface LeaseHolder {
+  /** The client's identity id. */
+  readonly caller: string
   readonly clientId: string
   readonly isBlocked: boolean
   readonly isDisconnected: boolean

@@ -3,8 +3,10 @@ package myelin.compat;
 import static myelin.compat.Checks.equal;
 import static myelin.compat.Checks.isTrue;
 
+import io.axoniq.axonserver.connector.ResultStream;
 import io.axoniq.axonserver.connector.event.AppendEventsTransaction;
 import io.axoniq.axonserver.connector.event.EventChannel;
+import io.axoniq.axonserver.connector.event.EventQueryResultEntry;
 import io.axoniq.axonserver.connector.event.EventStream;
 import io.axoniq.axonserver.grpc.event.Event;
 import io.axoniq.axonserver.grpc.event.EventWithToken;
@@ -38,6 +40,23 @@ final class EventChecks {
         checks.add("a scheduled event is published when it is due", () -> schedule(events));
         checks.add("a cancelled event is not published", () -> cancel(events));
         checks.add("a transaction of 1,000 events keeps their order", () -> large(events));
+        checks.add("a search returns the value types that the connector's getters expect", () -> search(events));
+    }
+
+    private static void search(EventChannel events) throws Exception {
+        String id = UUID.randomUUID().toString();
+        events.appendEvents(Messages.event(id, 0, "{\"whole\":5,\"half\":0.5,\"name\":\"a\"}")).get(5, TimeUnit.SECONDS);
+        String query = "aggregateIdentifier = \"" + id + "\" | select(jsonpath(payloadData, \"$.whole\") as whole,"
+                + " jsonpath(payloadData, \"$.half\") as half, jsonpath(payloadData, \"$.name\") as name,"
+                + " length(\"abc\") as length, 1 < 2 as less)";
+        try (ResultStream<EventQueryResultEntry> rows = events.queryEvents(query, false)) {
+            EventQueryResultEntry row = rows.nextIfAvailable(60, TimeUnit.SECONDS);
+            equal(5.0, row.getValueAsDouble("whole"));
+            equal(0.5, row.getValueAsDouble("half"));
+            equal("a", row.getValueAsString("name"));
+            equal(3L, row.getValueAsLong("length"));
+            equal(true, row.getValueAsBoolean("less"));
+        }
     }
 
     private static void appendAndRead(EventChannel events) throws Exception {
