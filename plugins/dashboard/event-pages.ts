@@ -1,5 +1,5 @@
 import { aggregateFeature, type ContextStore, dcbFeature } from '../../src/eventstore/index.js'
-import { readEventContent, scanEvent } from '../../src/wire/index.js'
+import { ENTRIES_MAX, readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
 const PREVIEW_BYTES = 160
@@ -141,7 +141,7 @@ async function describe(
     tags: store.feature(dcbFeature).isActive
       ? ((await store.feature(dcbFeature).tags.changed(token)) ?? tags)
       : [],
-    metaData: includesDetails ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
+    metaData: includesDetails ? [...metaData(ENTRIES_MAX)].map(([key, value]) => [key, String(value)]) : [],
     payloadBytes: data.length,
     payloadBase64: Buffer.from(
       data.subarray(0, includesDetails ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)

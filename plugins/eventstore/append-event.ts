@@ -1,7 +1,12 @@
-import { aggregateFeature, type ContextStore, checkTransactionSize } from '../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  type ContextStore,
+  checkDeliverableSize,
+  checkTransactionSize
+} from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
-import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
+import type { EventServiceOptions } from './service-options.js'
 import { EVENT_MEMORY_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
 /** Field 1 (`success: true`) in encoded form. It is valid as both a `Confirmation` and a `ConfirmationWithConsistencyMarker`. */
@@ -23,7 +28,7 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
 
   add(received: Buffer): ServerError | undefined {
     const event = this.options.interception?.event?.(received, this.call) ?? received
-    checkDeliverableSize(event, this.options.messageBytesMax)
+    checkDeliverableSize('classicEvent', event, this.options.messageBytesMax)
     this.#events.push(event)
     this.#bytes += event.length
     this.heldBytes += Math.max(event.length, EVENT_MEMORY_BYTES_MIN)

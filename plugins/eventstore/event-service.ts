@@ -1,6 +1,7 @@
 import {
   aggregateFeature,
   type ContextStore,
+  checkDeliverableSize,
   checkTransactionSize,
   type EventStore,
   snapshotFeature
@@ -14,12 +15,26 @@ import {
   TrackingToken
 } from '../../src/wire/generated/event.js'
 import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, requestsLeaderRead, scanEvent } from '../../src/wire/index.js'
+import { encodeMessage, requestDecoder, requestsLeaderRead, scanEvent } from '../../src/wire/index.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
 import { ListEventsCall } from './list-events.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from './methods.js'
-import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
+import type { EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
+
+const decodeReadHighestSequenceNrRequest = requestDecoder(
+  'event.ReadHighestSequenceNrRequest',
+  ReadHighestSequenceNrRequest
+)
+const decodeGetTokenAtRequest = requestDecoder('event.GetTokenAtRequest', GetTokenAtRequest)
+const decodeGetAggregateEventsRequest = requestDecoder(
+  'event.GetAggregateEventsRequest',
+  GetAggregateEventsRequest
+)
+const decodeGetAggregateSnapshotsRequest = requestDecoder(
+  'event.GetAggregateSnapshotsRequest',
+  GetAggregateSnapshotsRequest
+)
 
 const SNAPSHOTS_PER_READ = 16
 /** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
@@ -41,7 +56,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     },
     leaderMethod(`${SERVICE}/AppendSnapshot`, 'APPEND_SNAPSHOT', async (request, call) => {
       const snapshot = options.interception?.snapshot?.(request, call) ?? request
-      checkDeliverableSize(snapshot, options.messageBytesMax)
+      checkDeliverableSize('snapshot', snapshot, options.messageBytesMax)
       const { stats } = store(call)
       await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
       return SUCCESS_CONFIRMATION
@@ -61,7 +76,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       open: call => new ListEventsCall(call, store(call), options.readLimits)
     },
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {
-      const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
+      const { aggregateId } = decodeReadHighestSequenceNrRequest(request)
       const startedMs = options.clock.monotonicMs()
       const toSequenceNr = await store(call).feature(aggregateFeature).highestSequence(aggregateId, call)
       store(call).stats.sequenceReads.record(options.clock.monotonicMs() - startedMs)
@@ -74,25 +89,21 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       trackingToken(await store(call).currentLastToken())
     ),
     replicaMethod(`${SERVICE}/GetTokenAt`, 'GET_TOKEN_AT', async (request, call) =>
-      trackingToken(await store(call).tokenAt(decodeMessage(GetTokenAtRequest, request).instant))
+      trackingToken(await store(call).tokenAt(decodeGetTokenAtRequest(request).instant))
     )
   ]
   return { methods, drain: () => eventStore.endStreams() }
 }
 
 function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Buffer[]> {
-  const events = store
-    .feature(aggregateFeature)
-    .events(decodeMessage(GetAggregateEventsRequest, request), call)
+  const events = store.feature(aggregateFeature).events(decodeGetAggregateEventsRequest(request), call)
   return store.stats.aggregateReads.measureStream(events)
 }
 
 /** Reads snapshots in batches. Snapshots are never removed, so an aggregate may have more of them than fit in memory. */
 async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
-  const { aggregateId, initialSequence, maxSequence, maxResults } = decodeMessage(
-    GetAggregateSnapshotsRequest,
-    request
-  )
+  const { aggregateId, initialSequence, maxSequence, maxResults } =
+    decodeGetAggregateSnapshotsRequest(request)
   let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
   let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY
   let count = 1

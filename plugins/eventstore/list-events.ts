@@ -1,9 +1,11 @@
 import type { ContextStore, EventTracker } from '../../src/eventstore/index.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage } from '../../src/wire/index.js'
+import { requestDecoder } from '../../src/wire/index.js'
 import { EventStreamWriter } from './event-stream-writer.js'
 import type { ReadLimits } from './read-limits.js'
+
+const decodeGetEventsRequest = requestDecoder('event.GetEventsRequest', GetEventsRequest)
 
 /** Memory overhead of an excluded payload type, beyond its characters. */
 const ENTRY_BYTES = 64
@@ -25,7 +27,7 @@ export class ListEventsCall implements StreamListener {
   }
 
   onMessage(message: Buffer): void {
-    const request = decodeMessage(GetEventsRequest, message)
+    const request = decodeGetEventsRequest(message)
     const isFirst = this.#tracker === undefined
     this.#tracker ??= this.store.track(request.trackingToken, {
       clientId: request.clientId,

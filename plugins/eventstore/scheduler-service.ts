@@ -1,21 +1,23 @@
-import { type EventStore, scheduleFeature } from '../../src/eventstore/index.js'
+import { checkDeliverableSize, type EventStore, scheduleFeature } from '../../src/eventstore/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
 import type { GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import {
-  decodeMessage,
-  encodeMessage,
-  FieldReader,
-  readEmbeddedMessage,
-  ServerError
-} from '../../src/wire/index.js'
+import { encodeMessage, LastFields, requestDecoder, ServerError } from '../../src/wire/index.js'
 import { leaderMethod } from './methods.js'
-import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
+import type { EventServiceOptions } from './service-options.js'
+
+const decodeCancelScheduledEventRequest = requestDecoder(
+  'event.CancelScheduledEventRequest',
+  CancelScheduledEventRequest
+)
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 /** Protobuf tags of `ScheduleEventRequest` and `RescheduleEventRequest`. */
 const ScheduleField = { instant: 8, event: 18 } as const
 const RescheduleField = { token: 10, instant: 16, event: 26 } as const
+
+/** The server sets the timestamp of a scheduled event when it publishes the event. */
+const PUBLICATION_TIME_BYTES = 8
 
 /** A decoded schedule or reschedule request. `event` is left encoded, which preserves any fields that this version does not know. */
 interface ScheduleRequest {
@@ -34,7 +36,11 @@ export function schedulerService(
     if (received === undefined)
       throw new ServerError('AXONIQ-0001', 'The schedule request contains no event. Set the "event" field')
     const event = interception?.[kind]?.(received, call) ?? received
-    checkDeliverableSize(event, messageBytesMax)
+    checkDeliverableSize(
+      kind === 'event' ? 'classicEvent' : kind,
+      event,
+      messageBytesMax - PUBLICATION_TIME_BYTES
+    )
     return event
   }
   const methodsOf = (
@@ -48,7 +54,7 @@ export function schedulerService(
       scheduleToken(await schedule(readRequest(request, RescheduleField), call))
     ),
     leaderMethod(`${service}/CancelScheduledEvent`, 'CANCEL_SCHEDULED_EVENT', async (request, call) => {
-      await schedules(call).cancel(decodeMessage(CancelScheduledEventRequest, request).token)
+      await schedules(call).cancel(decodeCancelScheduledEventRequest(request).token)
       return encodeMessage(InstructionAck, { instructionId: '', success: true, error: undefined })
     })
   ]
@@ -70,15 +76,12 @@ function readRequest(
   request: Buffer,
   fields: { token?: number; instant: number; event: number }
 ): ScheduleRequest {
-  const reader = new FieldReader(request)
-  let dueMs = 0
-  let replaces = ''
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === fields.instant) dueMs = reader.int64()
-    else if (tag === fields.token) replaces = reader.string()
-    else reader.skip(tag)
+  const found = new LastFields(request)
+  return {
+    dueMs: found.int64(fields.instant),
+    replaces: fields.token === undefined ? '' : found.text(fields.token),
+    event: found.has(fields.event) ? found.message(fields.event) : undefined
   }
-  return { dueMs, replaces, event: readEmbeddedMessage(request, fields.event >>> 3) }
 }
 
 function scheduleToken(token: string): Buffer {

@@ -14,8 +14,10 @@ import {
   BadRequest,
   type Codec,
   decodeMessage,
+  ENTRIES_MAX,
   encodeMessage,
   encodeTypedMap,
+  readEventContent,
   readTypedMap,
   type TypedValue
 } from '../../src/wire/index.js'
@@ -101,7 +103,7 @@ export function encodeQuery(json: Infer<typeof QueryJson>, exact: LosslessMessag
 
 /** Converts an encoded `Event` to JSON text. */
 export function eventJson(bytes: Buffer): string {
-  const event = decodeMessage(Event, bytes)
+  const { event, metaData } = readEventContent(bytes)
   return stringifyLossless({
     messageIdentifier: event.messageIdentifier,
     aggregateIdentifier: event.aggregateIdentifier,
@@ -109,7 +111,7 @@ export function eventJson(bytes: Buffer): string {
     aggregateType: event.aggregateType,
     payload: payloadJson(event.payload),
     timestamp: event.timestamp,
-    metaData: Object.fromEntries(readTypedMap(bytes, META_DATA.event))
+    metaData: Object.fromEntries(metaData(ENTRIES_MAX))
   })
 }
 

@@ -1,19 +1,17 @@
 import { ContextHeader, Type } from '../../src/api/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import {
-  EventWithToken,
   GetAggregateEventsRequest,
   GetAggregateSnapshotsRequest,
   GetEventsRequest
 } from '../../src/wire/generated/event.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
-  decodeMessage,
   defineRoute,
   encodeMessage,
   type HttpRoute,
+  LastFields,
   type RouteRequest,
-  readEmbeddedMessage,
   scanEvent
 } from '../../src/wire/index.js'
 import { describeSse, formatSse, sseResponse } from './event-stream.js'
@@ -23,8 +21,8 @@ import { EXAMPLE_EVENT } from './schemas.js'
 
 const END = ':End of stream\n\n'
 const TIMER_MS_MAX = 2 ** 31 - 1
-/** The field number of `EventWithToken.event` in event.proto. */
-const EVENT_FIELD = 2
+/** Protobuf tags of `EventWithToken` in event.proto. */
+const WithTokenTag = { token: 8, event: 18 } as const
 
 const READ = {
   method: 'GET',
@@ -149,8 +147,8 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   const caller = { ...request, signal: AbortSignal.any([request.signal, timeout.signal]) }
   try {
     for await (const response of calls.call(METHODS.listEvents, [message], caller)) {
-      const event = readEmbeddedMessage(response, EVENT_FIELD) ?? Buffer.alloc(0)
-      yield `id:${decodeMessage(EventWithToken, response).token + 1}\n${formatSse(eventJson(event))}`
+      const fields = new LastFields(response)
+      yield `id:${fields.int64(WithTokenTag.token) + 1}\n${formatSse(eventJson(fields.message(WithTokenTag.event)))}`
       if (--remaining === 0) return
     }
   } finally {

@@ -1,6 +1,7 @@
 export { assembleEventStore, type EventStoreOptions } from './assemble.js'
 export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkTransactionSize } from './core/append/append-limits.js'
+export { checkDeliverableSize } from './core/append/deliverable-size.js'
 export { asDcbEvent } from './core/append/event-views.js'
 export { withDcbEvent, withoutTags } from './core/append/stored-event.js'
 export type { PinnedContext, PinnedSegment, PinnedState } from './core/backup/pinned-state.js'

@@ -1,29 +1,31 @@
 import { isUtf8 } from 'node:buffer'
-import { FieldReader, readEmbeddedMessage, readRepeated } from './scan/field-reader.js'
+import { readEmbeddedMessage } from './scan/field-reader.js'
+import { FieldWriter, fieldBytes } from './scan/field-writer.js'
 import { formatJavaDouble } from './scan/java-double.js'
-import { encodeInt64Fields, wrapMessage } from './scan/splice.js'
-import { readTypedMap, type TypedValue } from './scan/typed-values.js'
+import { LastFields } from './scan/last-fields.js'
+import { ENTRY_TAGS, MapEntries } from './scan/map-entries.js'
+import { VALUE_TAGS } from './scan/meta-data-scan.js'
+import { TypedValueReader } from './scan/typed-values.js'
 
-/** Field numbers of `Event` (event.proto), `SerializedObject` (common.proto), and `Event` and `TaggedEvent` (dcb.proto). */
-const Classic = {
-  id: 1,
-  aggregateId: 2,
-  sequence: 3,
-  type: 4,
-  timestamp: 5,
-  payload: 6,
-  metaData: 7
+/** Protobuf tags of `Event` (event.proto), `SerializedObject` (common.proto), and `Event` and `TaggedEvent` (dcb.proto). */
+export const ClassicTag = {
+  id: 10,
+  aggregateId: 18,
+  sequence: 24,
+  type: 34,
+  timestamp: 40,
+  payload: 50,
+  metaData: 58
 } as const
-const Payload = { type: 1, revision: 2, data: 3 } as const
-const Dcb = { id: 1, timestamp: 2, name: 3, version: 4, payload: 5, metaData: 6 } as const
-const Tagged = { event: 1, tag: 2 } as const
-/** Field numbers of a `Tag`. A protobuf map entry uses the same numbers. */
-const Pair = { key: 1, value: 2 } as const
-const TEXT_VALUE = 1
+export const PayloadTag = { type: 10, revision: 18, data: 26 } as const
+export const DcbTag = { id: 10, timestamp: 16, name: 26, version: 34, payload: 42, metaData: 50 } as const
+export const TaggedTag = { event: 10, tag: 18 } as const
 
 /** Replaces an empty event version, which Axon Framework 5 cannot handle (AxonFramework#4625). This is the framework's own default. */
 const DEFAULT_VERSION = Buffer.from('0.0.1')
 const EMPTY: Buffer = Buffer.alloc(0)
+/** Room for the fields that a translation usually adds. */
+const ADDED_BYTES = 64
 
 /** The type and identifier of an aggregate, as UTF-8 bytes. */
 export interface AggregateKey {
@@ -33,19 +35,42 @@ export interface AggregateKey {
 
 /** Converts a classic `Event` (event.proto) to a DCB `Event` (dcb.proto). Metadata values become strings; null values are omitted. */
 export function toDcbEvent(event: Buffer): Buffer {
-  const payload = readEmbeddedMessage(event, Classic.payload) ?? EMPTY
-  const revision = lastValue(payload, Payload.revision)
-  const metaData = [...readTypedMap(event, Classic.metaData)].filter(([, value]) => value !== null)
-  return Buffer.concat([
-    wrapMessage(Dcb.id, lastValue(event, Classic.id)),
-    encodeInt64Fields([lastNumber(event, Classic.timestamp)], Dcb.timestamp),
-    wrapMessage(Dcb.name, lastValue(payload, Payload.type)),
-    wrapMessage(Dcb.version, revision.length > 0 ? revision : DEFAULT_VERSION),
-    wrapMessage(Dcb.payload, lastValue(payload, Payload.data)),
-    ...metaData.map(([key, value]) =>
-      wrapMessage(Dcb.metaData, encodeKeyValuePair(Buffer.from(key), encodeAsString(value)))
-    )
-  ])
+  const fields = new LastFields(event)
+  const payload = new LastFields(fields.message(ClassicTag.payload))
+  const revision = payload.bytes(PayloadTag.revision)
+  const writer = new FieldWriter(event.length + ADDED_BYTES)
+  writer.field(DcbTag.id, fields.bytes(ClassicTag.id))
+  writer.head(DcbTag.timestamp, fields.int64(ClassicTag.timestamp))
+  writer.field(DcbTag.name, payload.bytes(PayloadTag.type))
+  writer.field(DcbTag.version, revision.length > 0 ? revision : DEFAULT_VERSION)
+  writer.field(DcbTag.payload, payload.bytes(PayloadTag.data))
+  if (fields.has(ClassicTag.metaData)) writeMetaDataAsText(event, writer)
+  return writer.finish()
+}
+
+function writeMetaDataAsText(event: Buffer, writer: FieldWriter): void {
+  const entries = new MapEntries(event, ClassicTag.metaData)
+  const value = new TypedValueReader(event)
+  const writeKey = (valueBytes: number): void => {
+    writer.head(DcbTag.metaData, fieldBytes(entries.keyEnd - entries.keyStart) + fieldBytes(valueBytes))
+    writer.field(ENTRY_TAGS.key, event, entries.keyStart, entries.keyEnd)
+  }
+  while (entries.next()) {
+    const tag = value.scan(entries.valueStart, entries.valueEnd)
+    if (tag === 0) continue
+    if (tag === VALUE_TAGS.text || (tag === VALUE_TAGS.bytes && value.isText)) {
+      writeKey(value.end - value.start)
+      writer.field(ENTRY_TAGS.value, event, value.start, value.end)
+    } else if (tag === VALUE_TAGS.bytes) {
+      const text = Buffer.from(event.toString('utf8', value.start, value.end))
+      writeKey(text.length)
+      writer.field(ENTRY_TAGS.value, text)
+    } else {
+      const text = tag === VALUE_TAGS.double ? formatJavaDouble(value.read() as number) : value.scalarText()
+      writeKey(text.length)
+      writer.ascii(ENTRY_TAGS.value, text)
+    }
+  }
 }
 
 /**
@@ -57,49 +82,69 @@ export function toClassicEvent(
   sequenceNumber: number,
   aggregate = deriveAggregateKey(tagged)
 ): Buffer {
-  const event = readEmbeddedMessage(tagged, Tagged.event) ?? EMPTY
-  const payload = Buffer.concat([
-    wrapMessage(Payload.type, lastValue(event, Dcb.name)),
-    wrapMessage(Payload.revision, lastValue(event, Dcb.version)),
-    wrapMessage(Payload.data, lastValue(event, Dcb.payload))
-  ])
-  return Buffer.concat([
-    wrapMessage(Classic.id, lastValue(event, Dcb.id)),
-    aggregate === undefined ? EMPTY : encodeAggregateFields(aggregate, sequenceNumber),
-    encodeInt64Fields([lastNumber(event, Dcb.timestamp)], Classic.timestamp),
-    wrapMessage(Classic.payload, payload),
-    ...readRepeated(event, Dcb.metaData).map(entry =>
-      wrapMessage(
-        Classic.metaData,
-        encodeKeyValuePair(lastValue(entry, Pair.key), wrapMessage(TEXT_VALUE, lastValue(entry, Pair.value)))
-      )
-    )
-  ])
+  const event = readEmbeddedMessage(tagged, TaggedTag.event >>> 3) ?? EMPTY
+  const fields = new LastFields(event)
+  const name = fields.bytes(DcbTag.name)
+  const version = fields.bytes(DcbTag.version)
+  const data = fields.bytes(DcbTag.payload)
+  const aggregateBytes = aggregate === undefined ? 0 : aggregate.id.length + aggregate.type.length
+  const writer = new FieldWriter(event.length + aggregateBytes + ADDED_BYTES)
+  writer.field(ClassicTag.id, fields.bytes(DcbTag.id))
+  if (aggregate !== undefined) writeAggregateFields(aggregate, sequenceNumber, writer)
+  writer.head(ClassicTag.timestamp, fields.int64(DcbTag.timestamp))
+  writer.head(
+    ClassicTag.payload,
+    fieldBytes(name.length) + fieldBytes(version.length) + fieldBytes(data.length)
+  )
+  writer.field(PayloadTag.type, name)
+  writer.field(PayloadTag.revision, version)
+  writer.field(PayloadTag.data, data)
+  if (fields.has(DcbTag.metaData)) writeMetaDataAsValues(event, writer)
+  return writer.finish()
+}
+
+function writeMetaDataAsValues(event: Buffer, writer: FieldWriter): void {
+  for (const entries = new MapEntries(event, DcbTag.metaData); entries.next(); ) {
+    const { keyStart, keyEnd, valueStart, valueEnd } = entries
+    const valueBytes = fieldBytes(valueEnd - valueStart)
+    writer.head(ClassicTag.metaData, fieldBytes(keyEnd - keyStart) + fieldBytes(valueBytes))
+    writer.field(ENTRY_TAGS.key, event, keyStart, keyEnd)
+    writer.head(ENTRY_TAGS.value, valueBytes)
+    writer.field(VALUE_TAGS.text, event, valueStart, valueEnd)
+  }
 }
 
 /** Encodes the aggregate fields of a classic `Event`. Appending the result to an encoded event overrides that event's aggregate. */
-export function encodeAggregateFields({ type, id }: AggregateKey, sequenceNumber: number): Buffer {
-  return Buffer.concat([
-    wrapMessage(Classic.aggregateId, id),
-    encodeInt64Fields([sequenceNumber], Classic.sequence),
-    wrapMessage(Classic.type, type)
-  ])
+export function encodeAggregateFields(aggregate: AggregateKey, sequenceNumber: number): Buffer {
+  const writer = new FieldWriter(aggregate.id.length + aggregate.type.length + ADDED_BYTES)
+  writeAggregateFields(aggregate, sequenceNumber, writer)
+  return writer.finish()
+}
+
+function writeAggregateFields({ type, id }: AggregateKey, sequenceNumber: number, writer: FieldWriter): void {
+  writer.field(ClassicTag.aggregateId, id)
+  writer.head(ClassicTag.sequence, sequenceNumber)
+  writer.field(ClassicTag.type, type)
 }
 
 /** Returns the aggregate of an encoded classic `Event`, or undefined if it has none. */
 export function readAggregateKey(event: Buffer): AggregateKey | undefined {
-  const type = lastValue(event, Classic.type)
-  return type.length === 0 ? undefined : { type, id: lastValue(event, Classic.aggregateId) }
+  const fields = new LastFields(event)
+  const type = fields.bytes(ClassicTag.type)
+  return type.length === 0 ? undefined : { type, id: fields.bytes(ClassicTag.aggregateId) }
 }
 
 /** Returns the payload type of an encoded classic `Event`, as UTF-8 bytes. */
 export function readPayloadType(event: Buffer): Buffer {
-  return lastValue(readEmbeddedMessage(event, Classic.payload) ?? EMPTY, Payload.type)
+  return new LastFields(readEmbeddedMessage(event, ClassicTag.payload >>> 3) ?? EMPTY).bytes(PayloadTag.type)
 }
 
 /** Encodes a `Tag` or a protobuf map entry. */
 export function encodeKeyValuePair(key: Buffer, value: Buffer): Buffer {
-  return Buffer.concat([wrapMessage(Pair.key, key), wrapMessage(Pair.value, value)])
+  const writer = new FieldWriter(fieldBytes(key.length) + fieldBytes(value.length))
+  writer.field(ENTRY_TAGS.key, key)
+  writer.field(ENTRY_TAGS.value, value)
+  return writer.finish()
 }
 
 /** Returns whether a tag key can serve as an aggregate type, which must be non-empty, valid UTF-8. */
@@ -107,25 +152,21 @@ export function isValidAggregateType(key: Buffer): boolean {
   return key.length > 0 && isUtf8(key)
 }
 
+/** Returns the aggregates that the tags of a `TaggedEvent` or an `AddTagsRequest` can identify. Tags with invalid UTF-8 identify none. */
+export function taggedAggregateKeys(tagged: Buffer): AggregateKey[] {
+  const keys: AggregateKey[] = []
+  for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next(); ) {
+    const type = tagged.subarray(tags.keyStart, tags.keyEnd)
+    const id = tagged.subarray(tags.valueStart, tags.valueEnd)
+    if (isValidAggregateType(type) && isUtf8(id)) keys.push({ type, id })
+  }
+  return keys
+}
+
 /** Derives the aggregate of a `TaggedEvent` from its first tag in byte order, ignoring invalid UTF-8. Undefined if no tag qualifies. */
 export function deriveAggregateKey(tagged: Buffer): AggregateKey | undefined {
-  return readRepeated(tagged, Tagged.tag)
-    .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))
-    .filter(({ type, id }) => isValidAggregateType(type) && isUtf8(id))
-    .sort((a, b) => a.type.compare(b.type) || a.id.compare(b.id))[0]
-}
-
-function lastValue(message: Buffer, field: number): Buffer {
-  return readRepeated(message, field).at(-1) ?? EMPTY
-}
-
-function lastNumber(message: Buffer, field: number): number {
-  const reader = new FieldReader(message)
-  let value = 0
-  while (reader.find(field << 3)) value = reader.int64()
-  return value
-}
-
-function encodeAsString(value: TypedValue): Buffer {
-  return Buffer.from(typeof value === 'number' ? formatJavaDouble(value) : String(value))
+  let first: AggregateKey | undefined
+  for (const key of taggedAggregateKeys(tagged))
+    if (first === undefined || (key.type.compare(first.type) || key.id.compare(first.id)) < 0) first = key
+  return first
 }

@@ -20,6 +20,7 @@ export {
   isValidAggregateType,
   readAggregateKey,
   readPayloadType,
+  taggedAggregateKeys,
   toClassicEvent,
   toDcbEvent
 } from './event-translation.js'
@@ -54,9 +55,9 @@ export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js
 export { InterceptorRejections } from './intercept/interceptor-rejections.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { createPortCheck } from './port-check.js'
+export { requestDecoder } from './request-decoder.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
-  checkEvents,
   EventScanner,
   requestsLeaderRead,
   type ScannedEvent,
@@ -65,6 +66,7 @@ export {
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
 export { FieldReader, peekField, readEmbeddedMessage } from './scan/field-reader.js'
+export { LastFields } from './scan/last-fields.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
   type ScannedCommand,
@@ -78,7 +80,6 @@ export {
   scanResponse,
   scanSubscriptionQueryResponse
 } from './scan/response-scan.js'
-export { checkMessage, DCB_EVENT_SHAPE, DCB_SNAPSHOT_SHAPE } from './scan/shape.js'
 export {
   encodeInt64Fields,
   eventWithToken,
@@ -96,9 +97,16 @@ export {
   encodeTypedMap,
   readTypedList,
   readTypedMap,
-  type TypedValue
+  type TypedValue,
+  typedMapLookup
 } from './scan/typed-values.js'
-export { type MessageSchema, messageSchema, validateMessage } from './scan/validation.js'
+export {
+  ENTRIES_MAX,
+  type MessageSchema,
+  messageSchema,
+  validateMessage,
+  validateMessageWithList
+} from './scan/validation.js'
 export { writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'

@@ -1,13 +1,13 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
+import { validateClassicEvent } from '../../src/eventstore/core/append/event-validation.js'
 import { readCommand, readQuery } from '../../src/messaging/handlers/message-checks.js'
 import { Command, CommandProviderOutbound, CommandResponse } from '../../src/wire/generated/command.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { QueryRequest, QueryResponse, SubscriptionQueryResponse } from '../../src/wire/generated/query.js'
 import {
   type Codec,
-  checkEvents,
   decodeMessage,
   EventScanner,
   encodeMessage,
@@ -189,7 +189,7 @@ t.test('scanning consecutive events in one buffer gives the same values as scann
 t.test('a message that passes validation can be decoded by its readers', async t => {
   const checks: ReadonlyArray<readonly [Codec<unknown>, fc.Arbitrary<unknown>, (bytes: Buffer) => unknown]> =
     [
-      [Event, events, bytes => checkEvents([bytes])],
+      [Event, events, validateClassicEvent],
       [Command, commands, readCommand],
       [QueryRequest, queryRequests, readQuery]
     ]
@@ -226,11 +226,11 @@ t.test('rejects an event with invalid UTF-8, which would end the stream in clien
     },
     snapshot: false
   })
-  checkEvents([bytes])
+  validateClassicEvent(bytes)
   for (const each of texts) {
     const corrupt = Buffer.from(bytes)
     corrupt[corrupt.indexOf(each) + 1] = 0xff
-    t.throws(() => checkEvents([corrupt]), MalformedMessageError, each)
+    t.throws(() => validateClassicEvent(corrupt), MalformedMessageError, each)
   }
   t.end()
 })

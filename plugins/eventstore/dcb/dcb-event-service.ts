@@ -11,13 +11,15 @@ import {
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { decodeMessage, encodeInt64Fields, eventWithToken, wrapMessage } from '../../../src/wire/index.js'
+import { encodeInt64Fields, eventWithToken, requestDecoder, wrapMessage } from '../../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
 import { readSnapshotRequest } from './dcb-snapshot-service.js'
 import { checkMessageLimits, TaggedTransaction } from './tagged-transaction.js'
+
+const decodeGetSequenceAtRequest = requestDecoder('event.dcb.GetSequenceAtRequest', GetSequenceAtRequest)
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'
 const SERVICE = `${PACKAGE}.DcbEventStore`
@@ -36,9 +38,9 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
     flowControlledMethod(path, 'LIST_EVENTS', reading, (request, call) =>
       store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
     )
-  const changeMethod = (name: string, change: 'add' | 'remove') =>
+  const changeMethod = (name: string, change: (request: Buffer, call: ServerCall) => Promise<void>) =>
     leaderMethod(`${SERVICE}/${name}`, 'CHANGE_TAGS', async (request, call) => {
-      await dcb(call).tags[change](request)
+      await change(request, call)
       return EMPTY
     })
   return [
@@ -72,12 +74,10 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       encodeInt64Fields([dcb(call).reads.tail()])
     ),
     replicaMethod(`${SERVICE}/GetSequenceAt`, 'GET_TOKEN_AT', async (request, call) =>
-      encodeInt64Fields([
-        await dcb(call).reads.sequenceAt(decodeMessage(GetSequenceAtRequest, request).timestamp)
-      ])
+      encodeInt64Fields([await dcb(call).reads.sequenceAt(decodeGetSequenceAtRequest(request).timestamp)])
     ),
-    changeMethod('AddTags', 'add'),
-    changeMethod('RemoveTags', 'remove'),
+    changeMethod('AddTags', (request, call) => dcb(call).tags.add(request, options.messageBytesMax)),
+    changeMethod('RemoveTags', (request, call) => dcb(call).tags.remove(request)),
     replicaMethod(`${SERVICE}/GetTags`, 'GET_TAGS', async (request, call) =>
       Buffer.concat((await dcb(call).tags.get(request)).map(tag => wrapMessage(TAG_FIELD, tag)))
     )

@@ -1,14 +1,15 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import {
   type ContextStore,
+  checkDeliverableSize,
   type EventStore,
   type KeyedSnapshot,
   keyedSnapshotFeature
 } from '../../../src/eventstore/index.js'
 import type { GrpcMethod, ServerCall } from '../../../src/wire/grpc/index.js'
-import { FieldReader, GrpcStatus, ServerError } from '../../../src/wire/index.js'
+import { GrpcStatus, LastFields, ServerError } from '../../../src/wire/index.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
-import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
+import type { EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -21,7 +22,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
     leaderMethod(`${SERVICE}/Add`, 'APPEND_SNAPSHOT', async (request, call) => {
       const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
       const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
-      checkDeliverableSize(snapshot, options.messageBytesMax - key.length)
+      checkDeliverableSize('snapshot', snapshot, options.messageBytesMax - key.length)
       const target = store(call)
       await target.stats.snapshotAppends.measure(() =>
         target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
@@ -74,16 +75,13 @@ export interface SnapshotRequest {
 
 /** Decodes a snapshot request by hand. The generated codecs would round sequences above 2^53 and drop unknown snapshot fields. */
 export function readSnapshotRequest(message: Buffer): SnapshotRequest {
-  const request = { key: EMPTY, second: 0n, third: 0n, snapshot: EMPTY }
-  const reader = new FieldReader(message)
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === RequestField.key) request.key = reader.view()
-    else if (field === RequestField.second) request.second = reader.bigInt64()
-    else if (field === RequestField.third) request.third = reader.bigInt64()
-    else if (field === RequestField.snapshot) request.snapshot = reader.view()
-    else reader.skip(field)
+  const fields = new LastFields(message)
+  return {
+    key: fields.bytes(RequestField.key),
+    second: fields.bigInt64(RequestField.second),
+    third: fields.bigInt64(RequestField.third),
+    snapshot: fields.bytes(RequestField.snapshot)
   }
-  return request
 }
 
 /** Encodes a `GetLastSnapshotResponse` or `ListSnapshotsResponse`. */

@@ -3,6 +3,7 @@ import {
   type AppendRequest,
   type AppendResult,
   type ContextStore,
+  checkDeliverableSize,
   checkTransactionSize,
   dcbFeature,
   estimateQueryMemoryBytes,
@@ -11,7 +12,7 @@ import {
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
-import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
+import type { EventServiceOptions } from '../service-options.js'
 import { EVENT_MEMORY_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
 /** An append may have two messages without events: one for the condition and one for the retry marker. */
@@ -48,7 +49,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     this.#request = store.feature(dcbFeature).appends.begin(received => {
       const event =
         intercept === undefined ? received : withDcbEvent(received, intercept(withoutTags(received), call))
-      checkDeliverableSize(event, messageBytesMax)
+      checkDeliverableSize('taggedEvent', event, messageBytesMax)
       this.#eventBytes += Math.max(event.length, EVENT_MEMORY_BYTES_MIN)
       return event
     })

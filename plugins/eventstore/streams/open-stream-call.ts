@@ -1,9 +1,11 @@
 import { type Consumer, type ContextStore, streamFeature } from '../../../src/eventstore/index.js'
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { decodeMessage, ServerError } from '../../../src/wire/index.js'
+import { requestDecoder, ServerError } from '../../../src/wire/index.js'
 import { EventStreamWriter } from '../event-stream-writer.js'
 import type { ReadLimits } from '../read-limits.js'
+
+const decodeStreamRequest = requestDecoder('streams.StreamRequest', StreamRequest)
 
 /** Serves PersistentStreamService.OpenStream. The first request joins a stream, and later requests refer to leased segments. */
 export class OpenStreamCall implements StreamListener {
@@ -22,7 +24,7 @@ export class OpenStreamCall implements StreamListener {
 
   onMessage(message: Buffer): void {
     try {
-      this.#handle(decodeMessage(StreamRequest, message))
+      this.#handle(decodeStreamRequest(message))
     } catch (error) {
       this.#end(error)
     }

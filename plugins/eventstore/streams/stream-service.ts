@@ -22,10 +22,15 @@ import {
   listStreamMethod,
   type ServerCall
 } from '../../../src/wire/grpc/index.js'
-import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
+import { decodeMessage, encodeMessage, requestDecoder, ServerError } from '../../../src/wire/index.js'
 import { emptyResponseMethod, leaderMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { OpenStreamCall } from './open-stream-call.js'
+
+const decodeCreateStreamRequest = requestDecoder('streams.CreateStreamRequest', CreateStreamRequest)
+const decodeUpdateStreamRequest = requestDecoder('streams.UpdateStreamRequest', UpdateStreamRequest)
+const decodeResetStreamRequest = requestDecoder('streams.ResetStreamRequest', ResetStreamRequest)
+const decodeDeleteStreamRequest = requestDecoder('streams.DeleteStreamRequest', DeleteStreamRequest)
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const CHANGE = 'CHANGE_PERSISTENT_STREAM'
@@ -40,11 +45,11 @@ export function streamService(
   const streamsOf = (call: ServerCall): StreamApi => eventStore.get(call.context).feature(streamFeature)
   const change = <Request>(
     name: string,
-    codec: Codec<Request>,
+    decode: (request: Buffer) => Request,
     make: (streams: StreamApi, request: Request) => Promise<void>
   ): GrpcMethod =>
     emptyResponseMethod(`${SERVICE}/${name}`, CHANGE, (request, call) =>
-      make(streamsOf(call), decodeMessage(codec, request))
+      make(streamsOf(call), decode(request))
     )
   return {
     methods: [
@@ -60,13 +65,13 @@ export function streamService(
       leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) =>
         create(streamsOf(call), request, call.rights.identity.id)
       ),
-      change('UpdateStream', UpdateStreamRequest, (streams, { streamId, streamName, segments }) =>
+      change('UpdateStream', decodeUpdateStreamRequest, (streams, { streamId, streamName, segments }) =>
         streams.update(streamId, { name: streamName, segments })
       ),
-      change('ResetStream', ResetStreamRequest, (streams, { streamId, options }) =>
+      change('ResetStream', decodeResetStreamRequest, (streams, { streamId, options }) =>
         streams.reset(streamId, options?.type)
       ),
-      change('DeleteStream', DeleteStreamRequest, (streams, { streamId }) => streams.delete(streamId)),
+      change('DeleteStream', decodeDeleteStreamRequest, (streams, { streamId }) => streams.delete(streamId)),
       listStreamMethod(
         `${SERVICE}/ListStreams`,
         async (_, call) => encodeStatuses(await streamsOf(call).list()),
@@ -87,7 +92,7 @@ export function streamService(
 }
 
 async function create(streams: StreamApi, request: Buffer, caller: string): Promise<Buffer> {
-  const { streamId, initializationProperties } = decodeMessage(CreateStreamRequest, request)
+  const { streamId, initializationProperties } = decodeCreateStreamRequest(request)
   if (initializationProperties === undefined)
     throw new ServerError(
       'AXONIQ-2311',

@@ -1,4 +1,9 @@
-import { type ChangeRequest, type EventStore, transformationFeature } from '../../../src/eventstore/index.js'
+import {
+  type ChangeRequest,
+  checkDeliverableSize,
+  type EventStore,
+  transformationFeature
+} from '../../../src/eventstore/index.js'
 import {
   ApplyTransformationRequest,
   StartTransformationRequest,
@@ -9,15 +14,26 @@ import {
 } from '../../../src/wire/generated/event.js'
 import { type GrpcService, listStreamMethod, type ServerCall } from '../../../src/wire/grpc/index.js'
 import {
-  decodeMessage,
   encodeMessage,
   GrpcStatus,
   readEmbeddedMessage,
+  requestDecoder,
   ServerError
 } from '../../../src/wire/index.js'
 import { emptyResponseMethod, leaderMethod } from '../methods.js'
-import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
+import type { EventServiceOptions } from '../service-options.js'
 import { TransformEventsCall } from './transform-events-call.js'
+
+const decodeStartTransformationRequest = requestDecoder(
+  'event.StartTransformationRequest',
+  StartTransformationRequest
+)
+const decodeTransformationId = requestDecoder('event.TransformationId', TransformationId)
+const decodeApplyTransformationRequest = requestDecoder(
+  'event.ApplyTransformationRequest',
+  ApplyTransformationRequest
+)
+const decodeTransformRequest = requestDecoder('event.TransformRequest', TransformRequest)
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
 /** Field numbers of `TransformRequest.replace_event` and `TransformedEvent.event` in event.proto. */
@@ -67,7 +83,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         { ...preparing, place: 'store' }
       ),
       leaderMethod(`${SERVICE}/StartTransformation`, 'PREPARE_TRANSFORMATION', async (request, call) => {
-        const id = await calls(call).start(decodeMessage(StartTransformationRequest, request).description)
+        const id = await calls(call).start(decodeStartTransformationRequest(request).description)
         return encodeMessage(TransformationId, { id })
       }),
       {
@@ -84,10 +100,10 @@ export function transformationService(eventStore: EventStore, options: Transform
           })
       },
       emptyResponseMethod(`${SERVICE}/CancelTransformation`, 'PREPARE_TRANSFORMATION', (request, call) =>
-        calls(call).cancel(decodeMessage(TransformationId, request).id)
+        calls(call).cancel(decodeTransformationId(request).id)
       ),
       emptyResponseMethod(`${SERVICE}/ApplyTransformation`, 'APPLY_TRANSFORMATION', (request, call) => {
-        const { transformationId, lastSequence } = decodeMessage(ApplyTransformationRequest, request)
+        const { transformationId, lastSequence } = decodeApplyTransformationRequest(request)
         return calls(call).apply(transformationId?.id ?? '', lastSequence, call.rights.identity.name)
       }),
       emptyResponseMethod(`${SERVICE}/Compact`, 'APPLY_TRANSFORMATION', (_, call) => calls(call).compact())
@@ -97,7 +113,7 @@ export function transformationService(eventStore: EventStore, options: Transform
 
 /** Decodes a `TransformRequest`. A replacement event is left encoded, and passes through the same interceptors as an appended event. */
 function readRequest(message: Buffer, call: ServerCall, options: TransformationOptions): ChangeRequest {
-  const { transformationId, sequence, request } = decodeMessage(TransformRequest, message)
+  const { transformationId, sequence, request } = decodeTransformRequest(message)
   const id = transformationId?.id ?? ''
   if (request?.$case === 'deleteEvent')
     return { id, sequence, token: request.value.token, replacement: undefined }
@@ -109,6 +125,6 @@ function readRequest(message: Buffer, call: ServerCall, options: TransformationO
       `Request ${sequence} of the transformation contains no change. Set either "delete_event" or "replace_event" with an event`
     )
   const replacement = options.interception?.event?.(received, call) ?? received
-  checkDeliverableSize(replacement, options.messageBytesMax)
+  checkDeliverableSize('classicEvent', replacement, options.messageBytesMax)
   return { id, sequence, token: request.value.token, replacement }
 }

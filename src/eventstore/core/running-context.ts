@@ -120,6 +120,8 @@ export class RunningContext implements StateMachine {
   }
 
   prepare(data: Buffer): Promise<void> | undefined {
+    const { pacer } = this.state
+    if (pacer.isPauseDue) return pacer.pause(() => this.#checkpoint()).then(() => this.prepare(data))
     return this.state.prepare(data)?.catch((error: unknown) => this.#recoverFromFailedPrepare(data, error))
   }
 
@@ -199,6 +201,12 @@ export class RunningContext implements StateMachine {
       this.options.refuseWrites() ??
       (isBehind ? `The disk that holds ${options.directory} is full. Free up disk space` : undefined)
     )
+  }
+
+  /** Writes a checkpoint, unless the context is still replaying its log and is not yet part of checkpoints. */
+  #checkpoint(): Promise<void> | undefined {
+    if (this.#phase !== 'running') return undefined
+    return this.options.checkpointer.run().catch(this.state.options.onFatal)
   }
 
   /**

@@ -11,6 +11,7 @@ import {
 } from '../scan/field-reader.js'
 import { type MetaDataText, scanMetaData } from '../scan/meta-data-scan.js'
 import { replaceFields, withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
+import { type MessageSchema, validateMessage } from '../scan/validation.js'
 import { ServerError } from '../server-error.js'
 import type { InterceptedMessage, Payload } from './interceptor.js'
 
@@ -18,6 +19,8 @@ import type { InterceptedMessage, Payload } from './interceptor.js'
 export interface MessageDescriptor<Head> {
   readonly content: ContentFormat
   readonly refusalCode: ErrorCode
+  /** If set, the message is validated before a hook first reads or changes it, because decoding an invalid one can be expensive. */
+  readonly schema?: MessageSchema
   scanHead(bytes: Buffer): Head
 }
 
@@ -47,6 +50,7 @@ const READ_ONLY = { set: throwReadOnly, delete: throwReadOnly, clear: throwReadO
 /** An intercepted message. Each edit replaces individual fields in a copy of its bytes, so unknown fields and int64 values stay exact. */
 export class EditableMessage<Head> implements InterceptedMessage<Head> {
   #bytes: Buffer
+  #isValidated = false
   #head: Head | undefined
   #payload: Payload | undefined
   #metaData: MetaDataText | undefined
@@ -72,17 +76,17 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
   }
 
   get head(): Head {
-    this.#head ??= this.kind.scanHead(this.#bytes)
+    this.#head ??= this.kind.scanHead(this.#validBytes)
     return this.#head
   }
 
   get payload(): Payload {
-    this.#payload ??= this.kind.content.readPayload(this.#bytes)
+    this.#payload ??= this.kind.content.readPayload(this.#validBytes)
     return this.#payload
   }
 
   get metaData(): MetaDataText {
-    this.#metaData ??= Object.assign(new Map(this.kind.content.readMetaData(this.#bytes)), READ_ONLY)
+    this.#metaData ??= Object.assign(new Map(this.kind.content.readMetaData(this.#validBytes)), READ_ONLY)
     return this.#metaData
   }
 
@@ -94,7 +98,7 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
         : wrapMessage(field, encodeKeyValuePair(Buffer.from(key), encodeValue(value)))
     const isReplaced = (tag: number, entry: FieldReader) =>
       tag === lengthDelimitedTag(field) && readStringField(entry.view(), MAP_KEY_FIELD) === key
-    this.#bytes = replaceFields(this.#bytes, isReplaced, added)
+    this.#bytes = replaceFields(this.#validBytes, isReplaced, added)
     this.#metaData = undefined
   }
 
@@ -102,7 +106,14 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
     const { type = this.payload.type, revision = this.payload.revision, data = this.payload.data } = changes
     if (!Buffer.isBuffer(data)) throw new TypeError('The payload data must be a Buffer')
     this.#payload = { type, revision, data }
-    this.#bytes = this.kind.content.withPayload(this.#bytes, this.#payload)
+    this.#bytes = this.kind.content.withPayload(this.#validBytes, this.#payload)
+  }
+
+  get #validBytes(): Buffer {
+    const { schema } = this.kind
+    if (schema !== undefined && !this.#isValidated) validateMessage(this.#bytes, schema)
+    this.#isValidated = true
+    return this.#bytes
   }
 
   refuse(reason: string): never {

@@ -8,6 +8,7 @@ import { scanEvent } from '../scan/event-scan.js'
 import { readEmbeddedMessage, readStringField } from '../scan/field-reader.js'
 import { scanCommand, scanQueryRequest } from '../scan/request-scan.js'
 import { withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
+import { messageSchema } from '../scan/validation.js'
 import { ServerError } from '../server-error.js'
 import { dcbContentFormat } from './dcb-content.js'
 import {
@@ -46,6 +47,7 @@ export interface InterceptionOptions {
 
 /** Field numbers are from event.proto, command.proto, query.proto and dcb.proto. */
 const EVENT = {
+  schema: messageSchema('event.Event'),
   content: serializedContentFormat(6, 7),
   refusalCode: 'AXONIQ-3004',
   scanHead: scanEventHead
@@ -61,11 +63,13 @@ const QUERY = {
   scanHead: scanQueryRequest
 } as const
 const DCB_EVENT = {
+  schema: messageSchema('event.dcb.Event'),
   content: dcbContentFormat(3, 6),
   refusalCode: 'AXONIQ-3004',
   scanHead: (event: Buffer) => dcbHead(decodeMessage(DcbEvent, event))
 } as const
 const DCB_SNAPSHOT = {
+  schema: messageSchema('event.dcb.Snapshot'),
   content: dcbContentFormat(1, 5),
   refusalCode: 'AXONIQ-3005',
   scanHead: (snapshot: Buffer) => dcbHead(decodeMessage(Snapshot, snapshot))

@@ -1,5 +1,5 @@
 import { FieldReader } from './field-reader.js'
-import { CLASSIC_EVENT_SHAPE, checkMessage } from './shape.js'
+import { LastFields } from './last-fields.js'
 
 /** Tags of the `Event` fields (event.proto) that the event store reads. */
 const TAGS = {
@@ -91,35 +91,15 @@ export class EventScanner implements ScannedEvent {
   }
 }
 
-/** Throws `MalformedMessageError` if any of the events is undecodable. Once stored, an undecodable event would block every reader. */
-export function checkEvents(events: readonly Buffer[]): void {
-  for (const event of events) checkMessage(new FieldReader(event), CLASSIC_EVENT_SHAPE)
-}
-
 export interface EventPayloadType {
   readonly type: string
   readonly revision: string
 }
 
-const NO_TYPE: EventPayloadType = { type: '', revision: '' }
-
 /** Reads the payload type and revision of an encoded `Event`. Both are empty if it has no payload. */
 export function scanEventPayloadType(event: Buffer): EventPayloadType {
-  const reader = new FieldReader(event)
-  let found = NO_TYPE
-  while (reader.find(TAGS.payload)) found = scanPayloadType(reader.message())
-  return found
-}
-
-function scanPayloadType(reader: FieldReader): EventPayloadType {
-  let type = ''
-  let revision = ''
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === PAYLOAD_TAGS.type) type = reader.string()
-    else if (tag === PAYLOAD_TAGS.revision) revision = reader.string()
-    else reader.skip(tag)
-  }
-  return { type, revision }
+  const payload = new LastFields(new LastFields(event).bytes(TAGS.payload))
+  return { type: payload.text(PAYLOAD_TAGS.type), revision: payload.text(PAYLOAD_TAGS.revision) }
 }
 
 /** Tag of `GetEventsRequest.force_read_from_leader` (event.proto). */

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { MalformedMessageError } from '../malformed-message-error.js'
+import { copyRange } from './field-writer.js'
 
 /** The wire types (protobuf encoding guide, "Message Structure"). */
 export const WireType = {
@@ -125,6 +126,7 @@ export class FieldReader {
   /** Reads a ZigZag-encoded sint64 as an exact decimal string. */
   sint64Text(): string {
     const low = this.#varint()
+    if (this.#high === 0) return String((low >>> 1) ^ -(low & 1))
     const zigzag = (BigInt(this.#high >>> 0) << 32n) | BigInt(low)
     return ((zigzag >> 1n) ^ -(zigzag & 1n)).toString()
   }
@@ -260,8 +262,16 @@ function clamp(value: number): number {
  * are concatenated, which merges them (protobuf encoding guide, "Last One Wins").
  */
 export function readEmbeddedMessage(bytes: Buffer, field: number): Buffer | undefined {
-  const occurrences = readRepeated(bytes, field)
-  return occurrences.length > 1 ? Buffer.concat(occurrences) : occurrences[0]
+  const tag = lengthDelimitedTag(field)
+  const reader = new FieldReader(bytes)
+  if (!reader.find(tag)) return undefined
+  const first = reader.view()
+  if (!reader.find(tag)) return first
+  const merged = Buffer.allocUnsafe(bytes.length)
+  let length = first.copy(merged)
+  do length += copyRange(bytes, reader.bytes(), reader.position, merged, length)
+  while (reader.find(tag))
+  return merged.subarray(0, length)
 }
 
 /** Returns every value of a length-delimited field, as views of `message`. */

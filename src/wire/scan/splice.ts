@@ -1,4 +1,5 @@
 import { FieldReader, WireType } from './field-reader.js'
+import { copyRange } from './field-writer.js'
 import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { VALUE_TAGS } from './meta-data-scan.js'
 import { varintSize, writeBigVarint, writeVarint } from './varint.js'
@@ -125,7 +126,7 @@ export function replaceFields(
     value.position = reader.position
     reader.skip(tag)
     if (!isReplaced(tag, value)) continue
-    at += message.copy(target, at, copyFrom, fieldStart)
+    at += copyRange(message, copyFrom, fieldStart, target, at)
     copyFrom = reader.position
   }
   at += message.copy(target, at, copyFrom)

@@ -82,8 +82,17 @@ export function messageSchema(type: MessageType): MessageSchema {
  * Throws AXONIQ-2001 if the message, with those embedded in it, exceeds `ENTRIES_MAX` or `EXTRA_FIELDS_MAX`.
  */
 export function validateMessage(bytes: Buffer, schema: MessageSchema, start = 0, end = bytes.length): number {
+  return validate(bytes, schema, start, end, 0)
+}
+
+/** Like `validateMessage`, for a message with a list that has its own limit. `exempt` entries do not count toward `ENTRIES_MAX`. */
+export function validateMessageWithList(bytes: Buffer, schema: MessageSchema, exempt: number): number {
+  return validate(bytes, schema, 0, bytes.length, exempt)
+}
+
+function validate(bytes: Buffer, schema: MessageSchema, start: number, end: number, exempt: number): number {
   cursor.position = start
-  cursor.entries = 0
+  cursor.entries = -exempt
   cursor.extraFields = 0
   validateFields(bytes, schema, end)
   return cursor.entries
@@ -219,7 +228,8 @@ function skipFixed(wireType: number, end: number): void {
   cursor.position += length
 }
 
-function isText(bytes: Buffer, start: number, end: number): boolean {
+/** Returns whether `bytes[start, end)` is valid UTF-8. */
+export function isText(bytes: Buffer, start: number, end: number): boolean {
   if (end - start >= NATIVE_UTF8_BYTES_MIN) return isUtf8(bytes.subarray(start, end))
   for (let at = start; at < end; ) {
     const length = bytes[at]! < 0x80 ? 1 : multibyteLength(bytes, at, end)

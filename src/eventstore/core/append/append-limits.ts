@@ -1,6 +1,12 @@
-import { ServerError } from '../../../wire/index.js'
+import { ENTRIES_MAX, ServerError, scanEvent } from '../../../wire/index.js'
 import { AGGREGATE_ID_BYTES_MAX } from '../state/keys.js'
 import type { TransactionScan } from './transaction-scan.js'
+
+/** V8 hashes strings of more than 16,383 characters by their length alone, so indexing many long ids would take quadratic time. */
+const LONG_ID_LENGTH = 16_000
+const LONG_IDS_MAX = 4
+/** A metadata entry with a key and a value is rarely smaller than this. */
+const BYTES_PER_ENTRY = 16
 
 export interface AppendLimits {
   /** Maximum number of events in a transaction (axoniq.axonserver.max-events-per-transaction). */
@@ -33,6 +39,30 @@ export function checkTransactionSize(
   return undefined
 }
 
+/** Returns AXONIQ-2001 if a transaction has too many metadata entries in total. Every replica scans them while it applies the transaction. */
+export function checkTransactionEntries(entries: number, limits: AppendLimits): ServerError | undefined {
+  const entriesMax = Math.max(ENTRIES_MAX, Math.floor(limits.transactionBytesMax / BYTES_PER_ENTRY))
+  if (entries <= entriesMax) return undefined
+  return new ServerError(
+    'AXONIQ-2001',
+    `A transaction may have at most ${entriesMax} metadata entries, one per ${BYTES_PER_ENTRY} bytes of myelin.event.max-transaction-size; split it into smaller transactions`
+  )
+}
+
+/** Returns AXONIQ-2001 if the events have too many very long aggregate ids. Call it before the ids are put into any map. */
+export function checkLongAggregateIds(events: readonly Buffer[]): ServerError | undefined {
+  const ids: string[] = []
+  for (const event of events) {
+    const id = event.length > LONG_ID_LENGTH ? scanEvent(event).aggregateIdentifier : ''
+    if (id.length > LONG_ID_LENGTH && !ids.includes(id) && ids.push(id) > LONG_IDS_MAX)
+      return new ServerError(
+        'AXONIQ-2001',
+        `A transaction may have at most ${LONG_IDS_MAX} aggregates whose identifier exceeds ${LONG_ID_LENGTH} characters; split it into smaller transactions`
+      )
+  }
+  return undefined
+}
+
 export function checkAggregates(scan: TransactionScan): ServerError | undefined {
   for (const [aggregateId, range] of scan.ranges) {
     const problem = checkAggregate(aggregateId, range.first)
@@ -45,10 +75,7 @@ export function checkAggregates(scan: TransactionScan): ServerError | undefined 
  * Returns an error if the aggregate id is too long (AXONIQ-2001), or the sequence number is not a non-negative safe integer (AXONIQ-2000).
  */
 export function checkAggregate(aggregateId: string, sequenceNumber: number): ServerError | undefined {
-  if (
-    aggregateId.length > AGGREGATE_ID_BYTES_MAX / 3 &&
-    Buffer.byteLength(aggregateId) > AGGREGATE_ID_BYTES_MAX
-  ) {
+  if (!isValidAggregateId(aggregateId)) {
     return new ServerError(
       'AXONIQ-2001',
       `An aggregate identifier may have at most ${AGGREGATE_ID_BYTES_MAX} bytes; the identifier that starts with ${aggregateId.slice(0, 40)} is too long`
@@ -65,5 +92,8 @@ export function checkAggregate(aggregateId: string, sequenceNumber: number): Ser
 
 /** Returns whether an aggregate id is short enough to fit in a key. Appends reject longer ids, so no stored aggregate has one. */
 export function isValidAggregateId(aggregateId: string): boolean {
-  return checkAggregate(aggregateId, 0) === undefined
+  return (
+    aggregateId.length <= AGGREGATE_ID_BYTES_MAX / 3 ||
+    Buffer.byteLength(aggregateId) <= AGGREGATE_ID_BYTES_MAX
+  )
 }

@@ -64,8 +64,8 @@ const ADVANCE_RUNS_MAX = 3
 
 /**
  * Writes the node's state to disk. A checkpoint first fsyncs the participants' files. It then writes one batch with all changes, the log
- * positions, and the link to the previous checkpoint. Only then may the log discard the entries up to those positions. Appends never wait
- * for a checkpoint.
+ * positions, and the link to the previous checkpoint. Only then may the log discard the entries up to those positions. Appends wait for
+ * a checkpoint only if their context has too many changed keys in memory (see `ApplyPacer`).
  */
 export class Checkpointer {
   readonly stats = { checkpoints: 0, failures: 0, lastDurationMs: 0 }

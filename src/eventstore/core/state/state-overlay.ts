@@ -40,6 +40,8 @@ export class StateOverlay {
    * between replicas. Values are excluded because some contain error messages or JSON that may differ between releases.
    */
   changesDigest = 0
+  /** Total size of all changes ever made, in the same unit as `bytes`. */
+  writtenBytes = 0
   #layers: Layer[] = [newLayer()]
   readonly #slots: Semaphore
 
@@ -51,6 +53,11 @@ export class StateOverlay {
   /** Estimated memory usage of the buffered changes, in bytes. */
   get bytes(): number {
     return this.#layers.reduce((sum, layer) => sum + layer.bytes, 0)
+  }
+
+  /** The part of `bytes` that no checkpoint has started to write. */
+  get unfrozenBytes(): number {
+    return this.#layers.at(-1)!.bytes
   }
 
   put(bucket: Buffer, suffix: Buffer, value: Buffer): void {
@@ -143,7 +150,9 @@ export class StateOverlay {
     items.set(suffixKey, value)
     const change = `${value === null ? '-' : '+'}${bucketKey[0]}${bucketKey.slice(BUCKET_BYTES)}${suffixKey}`
     this.changesDigest = (this.changesDigest + crc32(change)) | 0
-    layer.bytes += bucket.length + suffix.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES
+    const bytes = bucket.length + suffix.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES
+    layer.bytes += bytes
+    this.writtenBytes += bytes
   }
 
   #memoryItems(bucket: Buffer, range: OverlayRange): Bucket {

@@ -33,12 +33,30 @@ export function eventTerms(stored: Buffer): Term[] {
   const reader = new FieldReader(stored, 1)
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === TaggedEventField.tag) terms.push(readTagTerm(reader.message()))
-    else if (field === TaggedEventField.event) {
-      const event = reader.message()
-      while (event.find(NAME)) terms[0] = readNameTerm(event)
-    } else reader.skip(field)
+    else if (field === TaggedEventField.event) terms[0] = readEventName(reader.message()) ?? terms[0]!
+    else reader.skip(field)
   }
   return terms
+}
+
+/** Returns the first of `eventTerms`, without reading the tags. */
+export function eventName(stored: Buffer): Term {
+  if (!isTagged(stored)) return encodeTerm(readPayloadType(withoutFormatByte(stored)))
+  const reader = new FieldReader(stored, 1)
+  let name = NO_NAME
+  while (reader.find(TaggedEventField.event)) name = readEventName(reader.message()) ?? name
+  return name
+}
+
+/** Reads a whole `Event` of dcb.proto. Only the last name becomes a term, because a stored event may repeat the field without limit. */
+function readEventName(event: FieldReader): Term | undefined {
+  let start = -1
+  let end = 0
+  while (event.find(NAME)) {
+    start = event.bytes()
+    end = event.position
+  }
+  return start < 0 ? undefined : SCRATCH.toString('latin1', 0, writeField(event.buffer, [start, end], 0))
 }
 
 /** Encodes the term of a tag, or of a name if `key` is absent. A name term is also a prefix of every tag term with the same value. */

@@ -1,5 +1,12 @@
-import { checkEvents, withSnapshotFlag } from '../../../wire/index.js'
-import { checkAggregates, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
+import { withSnapshotFlag } from '../../../wire/index.js'
+import {
+  checkAggregates,
+  checkLongAggregateIds,
+  checkTransactionEntries,
+  checkTransactionSize,
+  isValidAggregateId
+} from '../../core/append/append-limits.js'
+import { validateClassicEvent } from '../../core/append/event-validation.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
@@ -56,7 +63,12 @@ export class AggregateApi {
     const { dcb } = this.deps
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
     throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
-    checkEvents(events)
+    let entries = 0
+    for (const event of events) {
+      entries += validateClassicEvent(event)
+      throwIfServerError(checkTransactionEntries(entries, store.limits))
+    }
+    throwIfServerError(checkLongAggregateIds(events))
     const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
     const scan = state.current.scan(entry)
     throwIfServerError(checkAggregates(scan))
@@ -127,6 +139,7 @@ export class AggregateApi {
 
   /** Returns an aggregate's highest sequence number, or −1 if the aggregate is unknown (EventStore.ReadHighestSequenceNr). */
   async highestSequence(aggregateId: string, caller = NEVER_CANCELLED): Promise<number> {
+    if (!isValidAggregateId(aggregateId)) return -1
     await this.store.caughtUp()
     if (this.deps.dcb.isActive)
       return this.readTagged(aggregateId, aggregate => aggregate.highestSequence(), caller)

@@ -1,9 +1,13 @@
 import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
-import { type AppendLimits, checkTransactionSize } from '../../core/append/append-limits.js'
-import { encodeTaggedEvent } from '../../core/append/stored-event.js'
+import {
+  type AppendLimits,
+  checkTransactionEntries,
+  checkTransactionSize
+} from '../../core/append/append-limits.js'
+import { encodeTaggedEvent, withoutFormatByte } from '../../core/append/stored-event.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import { type AppendCondition, readEventQuery } from '../../core/tags/criteria.js'
-import { type DcbOptions, validateAndCountTags } from './tag-limits.js'
+import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
 const RequestField = { condition: 10, event: 18, retriedFrom: 80_000 } as const
@@ -17,6 +21,7 @@ export class AppendRequest {
   retriedFrom: number | undefined
   #bytes = 0
   #tags = 0
+  #entries = 0
 
   constructor(
     private readonly limits: AppendLimits,
@@ -37,14 +42,19 @@ export class AppendRequest {
   }
 
   #addEvent(event: Buffer): void {
-    this.#tags += validateAndCountTags(event, this.options)
+    const { tags, entries } = validateTaggedEvent(event, this.options)
+    this.#tags += tags
+    this.#entries += entries
+    throwIfServerError(checkTransactionEntries(this.#entries, this.limits))
     const { transactionTagsMax } = this.options
     if (this.#tags > transactionTagsMax)
       throw new ServerError(
         'AXONIQ-2001',
         `A transaction may have at most ${transactionTagsMax} tags (myelin.dcb.max-tags-per-transaction). Split it into smaller transactions`
       )
-    const stored = this.accept(encodeTaggedEvent(event))
+    const received = encodeTaggedEvent(event)
+    const stored = this.accept(received)
+    if (stored !== received) validateTaggedEvent(withoutFormatByte(stored), this.options)
     this.#bytes += stored.length
     throwIfServerError(checkTransactionSize(this.events.length + 1, this.#bytes, this.limits))
     this.events.push(stored)

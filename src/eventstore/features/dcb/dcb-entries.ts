@@ -63,7 +63,10 @@ export interface TagChange {
   readonly token: number
   /** The proposer's limit on tags per event, so that replicas with different settings reach the same result. */
   readonly tagsMax: number
-  /** The event's original name and tags (see `event-tags.ts`). They are included so that `apply` never reads an old event file. */
+  /**
+   * The event's original name and tags (see `event-tags.ts`), so that `apply` never reads an old event file. Only an event's first change
+   * uses them, so they may be empty in a later one.
+   */
   readonly original: Buffer
   /** The encoded `AddTagsRequest` or `RemoveTagsRequest`. */
   readonly request: Buffer

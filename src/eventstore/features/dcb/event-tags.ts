@@ -4,7 +4,7 @@ import {
   AGGREGATE_TAG_KEY,
   decodeTagKey,
   encodeTerm,
-  eventTerms,
+  eventName,
   readTagTerm,
   TaggedEventField,
   type Term
@@ -20,7 +20,7 @@ export interface EventTags {
 /** Returns the name and tags that an event was stored with. */
 export function storedTags(stored: Buffer): EventTags {
   const message = withoutFormatByte(stored)
-  return { name: eventTerms(stored)[0]!, tags: isTagged(stored) ? readTags(message) : aggregateTags(message) }
+  return { name: eventName(stored), tags: isTagged(stored) ? readTags(message) : aggregateTags(message) }
 }
 
 /** Returns the tags that clients can see, each as an encoded `Tag`. The internal aggregate tag is omitted. */

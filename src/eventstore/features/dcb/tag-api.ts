@@ -1,4 +1,6 @@
+import { Mutex, yieldToEventLoop } from '../../../kernel/index.js'
 import { FieldReader, GrpcStatus, readTagText, ServerError } from '../../../wire/index.js'
+import { checkDeliverableWithTags } from '../../core/append/deliverable-size.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
@@ -6,13 +8,24 @@ import { DcbEntry, encodeTagChange } from './dcb-entries.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
 import { readEventAt } from './match-reader.js'
-import { type DcbOptions, validateAndCountTags } from './tag-limits.js'
+import { withAddedTags, withoutRemovedTags } from './tag-changes.js'
+import { type DcbOptions, validateTagChange } from './tag-limits.js'
 
 /** Protobuf tag of the `sequence` field, which is the same in all three requests (dcb.proto). */
 const SEQUENCE = 8
 
+/** Every entry that changes an event's tags includes its original tags, if they have at most this size. */
+const COPIED_TAGS_BYTES_MAX = 4096
+/** Takes the place of the original tags if `apply` will not read them. */
+const NO_TAGS = encodeEventTags({ name: '', tags: new Map() })
+/** After a call has processed an event or tags of this size, other work runs before the next call. */
+const LARGE_BYTES = 64 * 1024
+
 /** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
 export class TagApi {
+  /** A request of a few bytes can load and hash megabytes, so calls take turns. The limit on open calls bounds the queue. */
+  readonly #mutex = new Mutex()
+
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<DcbState>,
@@ -21,15 +34,18 @@ export class TagApi {
 
   /** Returns an event's distinct tags, each as an encoded `Tag` (GetTags). */
   async get(request: Buffer): Promise<Buffer[]> {
-    const token = readPosition(request)
-    const stored = await this.#stored(token)
-    const changed = await this.state.read(state => state.changes.current(token))
-    return visibleTags(changed ?? stored)
+    const token = await this.#existingToken(request)
+    return this.#mutex.run(async () => {
+      const changed = await this.#changedTags(token)
+      const tags = visibleTags(changed ?? storedTags(await this.#storedEvent(token)))
+      await this.#yieldIfLarge(tags.reduce((sum, tag) => sum + tag.length, 0))
+      return tags
+    })
   }
 
   /** Returns an event's current tags as `key=value` strings, or undefined if they have never been changed. */
   async changed(token: number): Promise<string[] | undefined> {
-    const now = await this.state.read(state => state.changes.current(token))
+    const now = await this.#changedTags(token)
     return now && visibleTags(now).map(readTagText)
   }
 
@@ -38,36 +54,79 @@ export class TagApi {
     return token < this.state.current.changes.unchangedFrom
   }
 
-  /** Adds tags to an event (AddTags). Tags that it already has are ignored. */
-  add(request: Buffer): Promise<void> {
-    return this.#change(DcbEntry.addTags, request)
+  /** Adds tags to an event (AddTags). Tags that it already has are ignored. The event must still fit in a message of `messageBytesMax`. */
+  add(request: Buffer, messageBytesMax = Number.POSITIVE_INFINITY): Promise<void> {
+    return this.#change(DcbEntry.addTags, request, messageBytesMax)
   }
 
   /** Removes tags from an event (RemoveTags). Tags that it does not have are ignored. */
   remove(request: Buffer): Promise<void> {
-    return this.#change(DcbEntry.removeTags, request)
+    return this.#change(DcbEntry.removeTags, request, Number.POSITIVE_INFINITY)
   }
 
-  async #change(kind: number, request: Buffer): Promise<void> {
+  /**
+   * `apply` needs the original tags for an event's first change. Large ones are copied into the log at most once per event: only for a
+   * change that will take effect, and only while no other change can be proposed.
+   */
+  async #change(kind: number, request: Buffer, messageBytesMax: number): Promise<void> {
+    validateTagChange(request, this.options)
+    const token = await this.#existingToken(request)
+    const change = { token, tagsMax: this.options.eventTagsMax, request }
+    const propose = async (original: Buffer) =>
+      throwIfServerError(
+        await this.store.propose(encodeTagChange(this.store.header(kind), { ...change, original }))
+      )
+    const toInclude = await this.#mutex.run(async () => {
+      const stored = await this.#storedEvent(token)
+      checkDeliverableWithTags(stored, request, messageBytesMax)
+      const tags = storedTags(stored)
+      const original = encodeEventTags(tags)
+      if (original.length <= COPIED_TAGS_BYTES_MAX) return original
+      await this.#yieldIfLarge(original.length)
+      if ((await this.#changedTags(token)) !== undefined) return NO_TAGS
+      const outcome = (kind === DcbEntry.addTags ? withAddedTags : withoutRemovedTags)(tags, change)
+      throwIfServerError(outcome)
+      if (outcome !== undefined) await propose(original)
+      return undefined
+    })
+    if (toInclude !== undefined) await propose(toInclude)
+  }
+
+  /** Returns the token in the request, after a read barrier. Throws if the context has no such event. */
+  async #existingToken(request: Buffer): Promise<number> {
     const { store } = this
-    validateAndCountTags(request, this.options)
     const token = readPosition(request)
-    const original = encodeEventTags(await this.#stored(token))
-    const change = { token, tagsMax: this.options.eventTagsMax, original, request }
-    throwIfServerError(await store.propose(encodeTagChange(store.header(kind), change)))
+    this.state.current.requireActive()
+    await store.caughtUp()
+    this.#requireEvent(token)
+    return token
   }
 
-  async #stored(token: number): Promise<EventTags> {
+  #requireEvent(token: number): void {
     const { store } = this
-    this.state.current.requireActive()
-    const head = (await store.currentLastToken()) + 1
+    const head = store.lastToken() + 1
     if (token < store.firstToken() || token >= head)
       throw new ServerError(
         'AXONIQ-2000',
         `Context ${store.name} has no event ${token}. The sequence must be at least ${store.firstToken()} and less than the head (${head})`,
         { status: GrpcStatus.NOT_FOUND }
       )
-    return this.state.read(async ({ segments }) => storedTags(await readEventAt(segments, token)))
+  }
+
+  async #storedEvent(token: number): Promise<Buffer> {
+    // Retention may have deleted the event while the call was waiting for its turn.
+    this.#requireEvent(token)
+    const stored = await this.state.read(({ segments }) => readEventAt(segments, token))
+    await this.#yieldIfLarge(stored.length)
+    return stored
+  }
+
+  #changedTags(token: number): Promise<EventTags | undefined> {
+    return this.state.read(state => state.changes.current(token))
+  }
+
+  #yieldIfLarge(bytes: number): Promise<void> | undefined {
+    return bytes < LARGE_BYTES ? undefined : yieldToEventLoop(this.store.options.clock)
   }
 }
 

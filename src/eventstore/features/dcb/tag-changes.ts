@@ -64,25 +64,18 @@ export class TagChanges implements SavedTagChanges {
   }
 
   /** Adds tags to an event whose current tags are `event`. If that would exceed a limit, changes nothing and returns AXONIQ-2001. */
-  add({ token, request, tagsMax }: TagChange, event: EventTags): ServerError | undefined {
-    const added = [...readTags(request)].filter(([term]) => !event.tags.has(term))
-    if (added.length === 0) return undefined
-    if (event.tags.size + added.length > tagsMax) return tooManyTagsError(tagsMax)
-    const value = encodeEventTags({ name: event.name, tags: new Map([...event.tags, ...added]) })
-    if (value.length > TAGS_BYTES_MAX)
-      return new ServerError(
-        'AXONIQ-2001',
-        `The tags of event ${token} would exceed ${TAGS_BYTES_MAX} bytes in total. Remove some tags first`
-      )
-    for (const [term] of added) this.overlay.put(this.#addedBucket(term), encodeSortable(token), EMPTY)
-    this.#store(token, value)
+  add(change: TagChange, event: EventTags): ServerError | undefined {
+    const after = withAddedTags(event, change)
+    if (after === undefined || after instanceof ServerError) return after
+    for (const term of after.added)
+      this.overlay.put(this.#addedBucket(term), encodeSortable(change.token), EMPTY)
+    this.#store(change.token, after.encoded)
     return undefined
   }
 
-  remove({ token, request }: TagChange, event: EventTags): void {
-    const removed = readTags(request)
-    const tags = new Map([...event.tags].filter(([term]) => !removed.has(term)))
-    if (tags.size < event.tags.size) this.#store(token, encodeEventTags({ name: event.name, tags }))
+  remove(change: TagChange, event: EventTags): void {
+    const after = withoutRemovedTags(event, change)
+    if (after !== undefined) this.#store(change.token, encodeEventTags(after))
   }
 
   /** Returns the checkpoint value, or undefined if no tag was ever changed. The checkpoint then has no field for this feature. */
@@ -104,4 +97,31 @@ export class TagChanges implements SavedTagChanges {
   #addedBucket(tag: Term): Buffer {
     return Buffer.concat([this.#bucket(TagKeyKind.added), Buffer.from(tag, 'latin1')])
   }
+}
+
+/** Returns an event's encoded tags after an `AddTagsRequest`, and the terms that are new. Returns undefined if there are none. */
+export function withAddedTags(
+  event: EventTags,
+  { token, request, tagsMax }: Omit<TagChange, 'original'>
+): { readonly encoded: Buffer; readonly added: readonly Term[] } | ServerError | undefined {
+  const added = [...readTags(request)].filter(([term]) => !event.tags.has(term))
+  if (added.length === 0) return undefined
+  if (event.tags.size + added.length > tagsMax) return tooManyTagsError(tagsMax)
+  const encoded = encodeEventTags({ name: event.name, tags: new Map([...event.tags, ...added]) })
+  if (encoded.length > TAGS_BYTES_MAX)
+    return new ServerError(
+      'AXONIQ-2001',
+      `The tags of event ${token} would exceed ${TAGS_BYTES_MAX} bytes in total. Remove some tags first`
+    )
+  return { encoded, added: added.map(([term]) => term) }
+}
+
+/** Returns an event's tags after a `RemoveTagsRequest`, or undefined if it has none of the tags. */
+export function withoutRemovedTags(
+  event: EventTags,
+  { request }: Pick<TagChange, 'request'>
+): EventTags | undefined {
+  const removed = readTags(request)
+  const tags = new Map([...event.tags].filter(([term]) => !removed.has(term)))
+  return tags.size < event.tags.size ? { name: event.name, tags } : undefined
 }

@@ -1,4 +1,4 @@
-import { checkMessage, DCB_EVENT_SHAPE, FieldReader, ServerError } from '../../../wire/index.js'
+import { FieldReader, messageSchema, ServerError, validateMessageWithList } from '../../../wire/index.js'
 import { TaggedEventField, tagBytes } from '../../core/tags/terms.js'
 
 /** Limits on tags and criteria. */
@@ -13,26 +13,40 @@ export interface DcbOptions {
   readonly criteriaTermsMax: number
 }
 
-/**
- * Validates a `TaggedEvent` or a tag change request, and returns the number of tags. Both messages keep their tags in the same field.
- * Throws if a limit is exceeded or if clients would be unable to decode the event.
- */
-export function validateAndCountTags(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
+const TAGGED_EVENT = messageSchema('event.dcb.TaggedEvent')
+/** `RemoveTagsRequest` has the same fields. */
+const TAG_CHANGE = messageSchema('event.dcb.AddTagsRequest')
+
+/** Validates a `TaggedEvent`, and counts its tags and metadata entries. Throws if a limit is exceeded or if a reader could not decode it. */
+export function validateTaggedEvent(event: Buffer, options: DcbOptions): { tags: number; entries: number } {
+  const tags = countTags(event, options)
+  return { tags, entries: validateMessageWithList(event, TAGGED_EVENT, tags) }
+}
+
+/** Like `validateTaggedEvent`, for an `AddTagsRequest` or a `RemoveTagsRequest`. */
+export function validateTagChange(request: Buffer, options: DcbOptions): void {
+  validateMessageWithList(request, TAG_CHANGE, countTags(request, options))
+}
+
+/** Counts the tags and checks their size. All three messages keep their tags in the same field. */
+function countTags(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
   const reader = new FieldReader(message)
   let tags = 0
   let events = 0
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === TaggedEventField.event) {
-      if (++events > 1) throw reader.malformed('a tagged event contains more than one event')
-      checkMessage(reader.message(), DCB_EVENT_SHAPE)
-    } else if (field === TaggedEventField.tag) {
-      if (++tags > eventTagsMax) throw tooManyTagsError(eventTagsMax)
-      if (tagBytes(reader.message()) > tagBytesMax)
-        throw new ServerError(
-          'AXONIQ-2001',
-          `The key and value of a tag may have at most ${tagBytesMax} bytes in total (myelin.dcb.max-tag-size). Shorten the tag`
-        )
-    } else reader.skip(field)
+    if (field === TaggedEventField.event && ++events > 1)
+      throw reader.malformed('a tagged event contains more than one event')
+    if (field !== TaggedEventField.tag) {
+      reader.skip(field)
+      continue
+    }
+    if (++tags > eventTagsMax) throw tooManyTagsError(eventTagsMax)
+    const tag = reader.message()
+    if (tag.end - tag.position > tagBytesMax && tagBytes(tag) > tagBytesMax)
+      throw new ServerError(
+        'AXONIQ-2001',
+        `The key and value of a tag may have at most ${tagBytesMax} bytes in total (myelin.dcb.max-tag-size). Shorten the tag`
+      )
   }
   return tags
 }

@@ -1,4 +1,4 @@
-import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
+import { messageSchema, validateMessage } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
@@ -7,6 +7,7 @@ import { throwIfServerError } from '../../core/storage-error.js'
 import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
 import { type KeyedSnapshot, KeyedSnapshotKeyKind, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
+const SNAPSHOT = messageSchema('event.dcb.Snapshot')
 const SNAPSHOTS_PER_READ = 16
 /** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
@@ -25,7 +26,7 @@ export class KeyedSnapshotApi {
 
   /** Stores a snapshot (Add), replacing any with the same key and sequence. If `prune` is set, deletes those with a lower sequence. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
-    checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
+    validateMessage(snapshot, SNAPSHOT)
     throwIfServerError(checkTransactionSize(1, snapshot.length, this.store.limits))
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
     const isDone = await this.#propose(kind, hashSnapshotKey(key), encodeSequence(sequence), snapshot)

@@ -1,12 +1,6 @@
-import {
-  checkEvents,
-  checkMessage,
-  DCB_EVENT_SHAPE,
-  FieldReader,
-  ServerError,
-  scanEvent
-} from '../../../wire/index.js'
+import { messageSchema, ServerError, scanEvent, validateMessage } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize } from '../../core/append/append-limits.js'
+import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { encodeAggregateApiEvent, encodeWithEmptyTags } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
@@ -20,6 +14,7 @@ import { Scheduler } from './scheduler.js'
 
 /** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
+const DCB_EVENT = messageSchema('event.dcb.Event')
 
 export interface ScheduleDeps {
   readonly dcb: { readonly isActive: boolean; requireActive(): void }
@@ -40,8 +35,8 @@ export class ScheduleApi {
 
   /** Schedules an event and returns its schedule token (EventScheduler.ScheduleEvent and RescheduleEvent). */
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+    validateClassicEvent(event)
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
-    checkEvents([event])
     throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfServerError(checkAggregate(aggregateIdentifier, sequenceNumber))
     const stored = this.deps.dcb.isActive ? encodeAggregateApiEvent(event) : event
@@ -51,7 +46,7 @@ export class ScheduleApi {
   /** Like `schedule`, but for DcbEventScheduler: takes a dcb.proto `Event`, which is published without tags. */
   async scheduleDcbEvent(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     this.deps.dcb.requireActive()
-    checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
+    validateMessage(event, DCB_EVENT)
     throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeWithEmptyTags(event) })
   }
@@ -67,7 +62,7 @@ export class ScheduleApi {
 
   /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */
   async cancel(token: string): Promise<void> {
-    await this.#propose(ScheduleEntry.cancel, Buffer.from(token))
+    if (token.length <= TOKEN_CHARACTERS_MAX) await this.#propose(ScheduleEntry.cancel, Buffer.from(token))
   }
 
   /** Publishes a due event. Returns an error if the event can never be published. */

@@ -1,5 +1,6 @@
-import { checkEvents, type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
+import { type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
+import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -44,8 +45,8 @@ export class SnapshotApi {
   /** Stores a snapshot (EventStore.AppendSnapshot). Rejects with AXONIQ-2000 if its sequence number fails the configured check. */
   async append(event: Buffer): Promise<void> {
     const { store } = this
+    validateClassicEvent(event)
     const head = scanEvent(event)
-    checkEvents([event])
     throwIfServerError(checkTransactionSize(1, event.length, store.limits))
     throwIfServerError(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
     const { options } = this.deps

@@ -27,6 +27,8 @@ export interface SnapshotRange {
   readonly limit: number
 }
 
+/** The cache is bounded by its number of entries, and any reader can fill it with ids of its choice. */
+const CACHED_ID_LENGTH_MAX = 256
 const PRESENT = Buffer.alloc(0)
 
 /** Stores the aggregate snapshots of a context. A new snapshot replaces an existing one with the same sequence number. */
@@ -104,6 +106,7 @@ export class SnapshotStore {
   }
 
   #remember(aggregateId: string, present: boolean): void {
+    if (aggregateId.length > CACHED_ID_LENGTH_MAX) return
     this.#presenceCache.delete(aggregateId)
     this.#presenceCache.set(aggregateId, present)
     const { aggregateCacheBudget } = this.context.options.indexMemory

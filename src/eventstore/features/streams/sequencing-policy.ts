@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { PayloadPath } from '../../../search/index.js'
-import { FieldReader, readTypedMap } from '../../../wire/index.js'
+import { FieldReader, typedMapLookup } from '../../../wire/index.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 
 /** Returns the CRC-32 of an `Event`'s sequence key. Stored positions depend on the result, so it must never change. */
@@ -69,9 +69,9 @@ function byMetaData(parameters: readonly string[]): HashFunction {
   if (parameters.length === 0)
     throw invalidRequestError('MetaDataSequencingPolicy requires at least one metadata key as a parameter')
   const lines = new Map([...new Set(parameters)].map((key, line) => [key, line]))
+  const entriesOf = typedMapLookup(META_DATA_FIELD, [...lines.keys()])
   return event => {
-    const entries = [...readTypedMap(event, META_DATA_FIELD)]
-      .filter(([key]) => lines.has(key))
+    const entries = [...entriesOf(event)]
       .map(([key, value]) => ({ line: lines.get(key)!, value }))
       .sort((a, b) => a.line - b.line)
     let text = ''

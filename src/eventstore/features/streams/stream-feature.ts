@@ -26,6 +26,7 @@ import type { PersistentStreamSummary } from './stream-summary.js'
 const HEAD = -99
 const NAME_LENGTH_MAX = 500
 const DEFINITION_LENGTH_MAX = 32_768
+const PARAMETERS_MAX = 1000
 
 /** Implements PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511. */
 export class StreamApi {
@@ -165,6 +166,8 @@ function serializeSelection({ policy, parameters, filter }: StreamDefinition): s
 
 function checkDefinition(definition: StreamDefinition): void {
   checkName('name', definition.name)
+  if (definition.parameters.length > PARAMETERS_MAX)
+    throw invalidRequestError(`A sequencing policy may have at most ${PARAMETERS_MAX} parameters`)
   if (serializeSelection(definition).length > DEFINITION_LENGTH_MAX)
     throw invalidRequestError(
       `The filter and sequencing policy of a persistent stream may have at most ${DEFINITION_LENGTH_MAX} characters in total`

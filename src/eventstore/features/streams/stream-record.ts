@@ -71,8 +71,11 @@ export function withProgress(record: StreamRecord, progress: readonly SegmentPro
     earlier = earlier.map(old => ({ ...old, positions: advancePositions(old, progress) }))
   const isAhead = (old: StreamGeneration) => highest(old) > Math.min(...positions)
   if (current.length > 0 && !earlier.every(isAhead)) earlier = earlier.filter(isAhead)
-  for (const { segment, error } of current)
-    if (error !== undefined && error !== (errors[segment] ?? '')) errors = { ...errors, [segment]: error }
+  const changed = current.filter(
+    ({ segment, error }) => error !== undefined && error !== (errors[segment] ?? '')
+  )
+  if (changed.length > 0)
+    errors = { ...errors, ...Object.fromEntries(changed.map(({ segment, error }) => [segment, error!])) }
   return { ...record, positions, earlier, errors }
 }
 

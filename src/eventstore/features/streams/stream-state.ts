@@ -1,4 +1,5 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
+import { yieldToEventLoop } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
@@ -21,6 +22,9 @@ export const StreamKeyKind = { record: 0x74, positions: 0x75 } as const
 
 /** The feature version that introduced persistent streams. */
 export const STREAM_FEATURE_VERSION = 3
+
+/** Other contexts are served while one is being opened, so records are loaded a few at a time. */
+const RECORDS_PER_PAGE = 16
 
 /** A change to a persistent stream. Stored as JSON in log entries. */
 export type StreamChange = { readonly id: string } & (
@@ -52,16 +56,26 @@ export class StreamState implements FeatureState<number | undefined> {
   static async open(context: StateServices, generation = 0): Promise<StreamState> {
     const state = new StreamState(context, generation)
     if (generation === 0) return state
-    const records = await context.overlay.range(state.#bucket('record'), {})
-    const positions = await context.overlay.range(state.#bucket('positions'), {})
+    for (let gte: Buffer | undefined = Buffer.alloc(0); gte !== undefined; ) gte = await state.#loadPage(gte)
+    return state
+  }
+
+  /** Loads some records, starting at the id `gte`. Returns where the next page starts, or undefined after the last page. */
+  async #loadPage(gte: Buffer): Promise<Buffer | undefined> {
+    const { overlay, options } = this.context
+    const range = { gte, limit: RECORDS_PER_PAGE }
+    const records = await overlay.range(this.#bucket('record'), range)
+    const positions = await overlay.range(this.#bucket('positions'), range)
     for (const [i, { value }] of records.entries()) {
       const record: StreamRecord = {
         ...JSON.parse(`${value}`),
         positions: JSON.parse(`${positions[i]!.value}`)
       }
-      state.records.set(record.id, record)
+      this.records.set(record.id, record)
     }
-    return state
+    if (records.length < RECORDS_PER_PAGE) return undefined
+    await yieldToEventLoop(options.clock)
+    return Buffer.concat([records.at(-1)!.suffix, Buffer.of(0)])
   }
 
   prepare(): undefined {}

@@ -1,5 +1,5 @@
-import { Event } from '../../../wire/generated/event.js'
-import { checkEvents, decodeMessage, replaceFields, scanEvent, wrapMessage } from '../../../wire/index.js'
+import { readEventContent, replaceFields, scanEvent, wrapMessage } from '../../../wire/index.js'
+import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
 import { encodeAggregateApiEvent, isAggregateApiEvent, isTagged } from '../../core/append/stored-event.js'
 import { FOOTER_BYTES_PER_CHANGE } from './disk-space.js'
@@ -10,7 +10,6 @@ import type { EventChange } from './transformation-store.js'
 const PAYLOAD_FIELD = 6
 /** Clients recognize a deleted event by this payload type. */
 const EMPTY_PAYLOAD = wrapMessage(PAYLOAD_FIELD, wrapMessage(1, Buffer.from('empty')))
-const EMPTY = Buffer.alloc(0)
 const FIXED_FIELDS = [
   ['aggregateIdentifier', 'aggregate identifier'],
   ['aggregateType', 'aggregate type'],
@@ -46,9 +45,9 @@ export function prepareChange(token: number, stored: Buffer, replacement: Buffer
 }
 
 function checkReplacement(token: number, original: Buffer, replacement: Buffer): void {
-  checkEvents([replacement])
-  const before = decodeMessage(Event, withContent(original, EMPTY))
-  const after = decodeMessage(Event, withContent(replacement, EMPTY))
+  validateClassicEvent(replacement)
+  const before = readEventContent(original).event
+  const after = readEventContent(replacement).event
   for (const [field, name] of FIXED_FIELDS) {
     if (before[field] === after[field]) continue
     throw transformationError(

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../../../kernel/index.js'
+import { retainedText } from '../error-texts.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
 
@@ -33,7 +34,6 @@ interface ExpiredLease {
 /** A sentinel position. The Java connector sends it as an acknowledgement when it has finished processing a closed segment. */
 const PENDING_WORK_DONE = -45
 const AMBIGUOUS_ACK_DELAY_MS = 1000
-const TEXT_BYTES_MAX = 1000
 
 /**
  * One client of a persistent stream (an OpenStream call). Messages about segments that the client does not hold are ignored, because they
@@ -50,7 +50,7 @@ export class Consumer implements LeaseHolder {
     clientId: string,
     private readonly sink: ConsumerSink
   ) {
-    this.clientId = truncate(clientId)
+    this.clientId = retainedText(clientId)
   }
 
   get caller(): string {
@@ -76,7 +76,7 @@ export class Consumer implements LeaseHolder {
 
   reportError(segment: number, error: string): void {
     const lease = this.#leaseOf(segment)
-    if (lease !== undefined) this.delivery.progress.report(lease, lease.reportedToken, truncate(error))
+    if (lease !== undefined) this.delivery.progress.report(lease, lease.reportedToken, error)
   }
 
   /** Resumes delivery after backpressure has cleared. */
@@ -155,9 +155,4 @@ export class Consumer implements LeaseHolder {
     const lease = this.delivery.leases.get(segment)
     return lease?.consumer === this ? lease : undefined
   }
-}
-
-/** Returns a truncated copy of the text. A slice would keep the whole string in memory. */
-function truncate(text: string): string {
-  return Buffer.from(text.slice(0, TEXT_BYTES_MAX)).toString('utf8', 0, TEXT_BYTES_MAX)
 }

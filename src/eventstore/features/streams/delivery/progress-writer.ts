@@ -1,7 +1,8 @@
 import { DelayedTask } from '../../../../kernel/index.js'
 import type { ApiServices } from '../../../core/feature.js'
+import { ErrorAllowance } from '../error-texts.js'
 import type { StreamOptions } from '../stream-options.js'
-import type { SegmentProgress } from '../stream-record.js'
+import type { SegmentProgress, StreamRecord } from '../stream-record.js'
 import type { StreamChange } from '../stream-state.js'
 import type { Lease } from './lease.js'
 
@@ -16,6 +17,7 @@ export interface ProgressWriterDeps {
 export interface ProgressSource {
   readonly id: string
   readonly leases: ReadonlyMap<number, Lease>
+  readonly storedErrors: StreamRecord['errors']
   /** Called when all reported progress has been stored. */
   progressStored(): void
 }
@@ -31,6 +33,7 @@ export class ProgressWriter {
   readonly #nextWrite: DelayedTask
   readonly #skippedCheck: DelayedTask
   #hasFailed = false
+  #allowance: ErrorAllowance | undefined
 
   constructor(
     private readonly deps: ProgressWriterDeps,
@@ -56,7 +59,7 @@ export class ProgressWriter {
       generation,
       segment,
       position: lease.reportedToken,
-      error: error ?? this.#pending.get(key)?.error
+      error: error === undefined ? this.#pending.get(key)?.error : this.#errorToStore(lease, error)
     })
     this.#scheduleWrite()
   }
@@ -78,6 +81,12 @@ export class ProgressWriter {
   stop(): void {
     this.#nextWrite.stop()
     this.#skippedCheck.stop()
+  }
+
+  #errorToStore({ generation, segment }: Lease, error: string): string {
+    if (this.#allowance?.generation !== generation)
+      this.#allowance = new ErrorAllowance(generation, this.stream.storedErrors)
+    return this.#allowance.replace(segment, error)
   }
 
   #scheduleWrite(): void {

@@ -53,6 +53,10 @@ export class StreamDelivery {
     return this.#consumers.size
   }
 
+  get storedErrors(): StreamRecord['errors'] {
+    return this.deps.state.current.records.get(this.id)?.errors ?? {}
+  }
+
   add(clientId: string, sink: ConsumerSink): Consumer {
     const { clientsMax } = this.deps.options
     if (this.clients >= clientsMax)

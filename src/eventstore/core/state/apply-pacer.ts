@@ -1,0 +1,44 @@
+import { type Clock, yieldToEventLoop } from '../../../kernel/index.js'
+import type { SegmentFlusher } from './segment-flusher.js'
+import type { StateOverlay } from './state-overlay.js'
+
+/** Copying this much takes a few milliseconds. */
+const BYTES_PER_PAUSE = 8 * 1024 * 1024
+/** The most memory that changed keys may use before entries wait for a checkpoint. The checkpoint in progress may hold as much again. */
+export const UNCHECKPOINTED_BYTES_MAX = 64 * 1024 * 1024
+
+/**
+ * Applies backpressure by the bytes that entries write. The size of the log is no measure of that: an entry of a few bytes may move a
+ * snapshot, rewrite an event's tags or publish a scheduled event, each of which can have megabytes.
+ */
+export class ApplyPacer {
+  #eventBytes = 0
+  #nextPauseBytes = BYTES_PER_PAUSE
+
+  constructor(
+    private readonly overlay: StateOverlay,
+    private readonly flusher: SegmentFlusher,
+    private readonly clock: Clock
+  ) {}
+
+  eventsStored(bytes: number): void {
+    this.#eventBytes += bytes
+  }
+
+  /** Whether the next entry must wait for `pause`. */
+  get isPauseDue(): boolean {
+    return this.#writtenBytes >= this.#nextPauseBytes
+  }
+
+  /** Lets other work run, and waits if the disk has not kept up. `checkpoint` writes the changed keys. */
+  async pause(checkpoint: () => Promise<void> | undefined): Promise<void> {
+    this.#nextPauseBytes = this.#writtenBytes + BYTES_PER_PAUSE
+    await this.flusher.endBatch()
+    await yieldToEventLoop(this.clock)
+    if (this.overlay.unfrozenBytes > UNCHECKPOINTED_BYTES_MAX) await checkpoint()
+  }
+
+  get #writtenBytes(): number {
+    return this.#eventBytes + this.overlay.writtenBytes
+  }
+}
