@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { ADMIN_CONTEXT } from '../../src/cluster/index.js'
-import { type Clock, SingleFlight } from '../../src/kernel/index.js'
+import { type Clock, Mutex, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { BadRequest, ServerError } from '../../src/wire/index.js'
 import type { BackupService } from './backup-service.js'
@@ -23,6 +23,8 @@ export interface BackupFileListRequest {
   readonly list: string
   /** Whether the caller accepts a backup that is not current. */
   readonly allowStale: boolean
+  /** Set if the caller may not create backups. It tells which contexts the caller may know about. */
+  readonly tenant?: { sees(context: string): boolean } | undefined
 }
 
 interface Session {
@@ -48,6 +50,10 @@ const LISTS_MAX = 100_000
 export class BackupScriptSessions {
   #newest: Session | undefined
   readonly #creation = new SingleFlight<Session>()
+  /** The last backup for callers who may not create one, even if it failed. `endedMs` is infinite while it is running. */
+  #shared: { readonly report: Promise<BackupReport>; endedMs: number } | undefined
+  /** Prevents the two kinds of backup from rejecting each other. At most one of each kind is pending. */
+  readonly #mutex = new Mutex()
 
   constructor(private readonly options: BackupScriptSessionsOptions) {}
 
@@ -64,9 +70,10 @@ export class BackupScriptSessions {
   }
 
   /** Returns the directory of the backup for the current script run, creating the backup if needed. Throws AXONIQ-7000 like `create`. */
-  async directory({ list, allowStale }: BackupFileListRequest): Promise<string> {
-    const { report } = await this.#sessionFor(list)
-    rejectGaps(report, report.gaps, allowStale)
+  async directory(request: BackupFileListRequest): Promise<string> {
+    const report = await this.#reportFor(request)
+    const gaps = report.gaps.filter(({ context }) => context === ADMIN_CONTEXT || (request.tenant?.sees(context) ?? true))
+    rejectGaps(report, gaps, request.allowStale)
     return report.folder
   }
 
@@ -85,7 +92,7 @@ export class BackupScriptSessions {
       throw new BadRequest(
         `This node does not store the events of ${name}: send the request to a node that does`
       )
-    const { report } = await this.#sessionFor(request.list)
+    const report = await this.#reportFor(request)
     const directory = report.folder
     const gaps = report.gaps.filter(({ context }) => context === name || context === ADMIN_CONTEXT)
     if (gaps.some(isContextMissing))
@@ -98,6 +105,22 @@ export class BackupScriptSessions {
       'AXONIQ-7000',
       `The backup in ${directory} was taken before this node stored ${name}: run the backup script again`
     )
+  }
+
+  /**
+   * Callers who may not create backups share one backup per `SAME_BACKUP_MS`, in a separate directory. They can therefore neither keep the
+   * node busy, nor cause the removal of a backup that an administrator's script is still copying.
+   */
+  async #reportFor({ list, tenant }: BackupFileListRequest): Promise<BackupReport> {
+    if (tenant === undefined) return (await this.#sessionFor(list)).report
+    const { clock } = this.options
+    if (this.#shared === undefined || clock.monotonicMs() - this.#shared.endedMs >= SAME_BACKUP_MS) {
+      const report = this.#write('application-backups').finally(() => {
+        this.#shared!.endedMs = clock.monotonicMs()
+      })
+      this.#shared = { report, endedMs: Number.POSITIVE_INFINITY }
+    }
+    return this.#shared.report
   }
 
   async #sessionFor(list: string): Promise<Session> {
@@ -119,15 +142,21 @@ export class BackupScriptSessions {
     return this.#creation.run(() => this.#create())
   }
 
-  /** Sets `storedOnly` because a script chooses its own contexts, and `pruneExpired` because a script keeps its own copies of events. */
   async #create(): Promise<Session> {
-    const { backups, clock } = this.options
     // If this backup fails, later requests must not receive the files of the previous backup.
     this.#newest = undefined
-    const folder = `controldb-backups/controldb${clock.now()}`
-    const { done } = await backups.start({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })
-    this.#newest = { report: await done, endedMs: clock.monotonicMs(), lists: new Set() }
+    const report = await this.#write('controldb-backups')
+    this.#newest = { report, endedMs: this.options.clock.monotonicMs(), lists: new Set() }
     return this.#newest
+  }
+
+  /** Sets `storedOnly` because a script chooses its own contexts, and `pruneExpired` because a script keeps its own copies of events. */
+  #write(parent: string): Promise<BackupReport> {
+    const { backups, clock } = this.options
+    return this.#mutex.run(async () => {
+      const folder = `${parent}/controldb${clock.now()}`
+      return (await backups.start({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })).done
+    })
   }
 }
 

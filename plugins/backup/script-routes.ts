@@ -1,17 +1,18 @@
 import { join } from 'node:path'
 import { Type } from '../../src/api/index.js'
-import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import { type CallRights, defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import { sha256Of } from './files.js'
 import { MANIFEST_FILES } from './manifest.js'
 import type { BackupScriptSessions } from './script-backups.js'
 
-/** All these routes require the permission to create a backup, because even the listing routes may create one. */
 const COMMON = { operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups', errors: ['AXONIQ-7000'] } as const
 const LIST = {
   ...COMMON,
   method: 'GET',
+  operation: 'LIST_BACKUP_FILENAMES',
+  anyContext: true,
   details:
-    'Lists files from the backup that one of these routes created in the last 30 minutes. A new backup is created first if there is no such backup, or if this list has already been requested from it.'
+    'Lists files from the backup that one of these routes created in the last 30 minutes. A new backup is created first if there is no such backup, or if this list has already been requested from it. Callers without the ADMIN role share one backup for 30 minutes.'
 } as const
 const LIST_CONTEXT = {
   ...LIST,
@@ -42,10 +43,12 @@ type FileQuery = { readonly context: string; readonly type: string; readonly all
 /** Returns the backup routes of Axon Server, which existing backup scripts use. */
 export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
   /** `route` is part of the list ID, so that calling both listing routes is not mistaken for a repeated request. */
-  const listFiles = async (route: string, after: number, { context, type, allowStale }: FileQuery) => {
+  const listFiles = async (route: string, after: number, { context, type, allowStale }: FileQuery, rights: CallRights) => {
+    rights.check(context)
     const { directory, saved } = await backups.context(context, {
       list: listId(route, context, type),
-      allowStale
+      allowStale,
+ tenant: tenantOf(rights)
     })
     const { segments, keys } = saved
     // Always list the active segment and segments rewritten by a transformation, because they may differ from the script's copies.
@@ -87,8 +90,8 @@ export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
         allowStale: AllowStale
       }),
       responses: PATHS,
-      handle: async ({ query }) => ({
-        json: (await listFiles('filenames', query.lastSegmentBackedUp, query)).filenames
+      handle: async ({ query, rights }) => ({
+        json: (await listFiles('filenames', query.lastSegmentBackedUp, query, rights)).filenames
       })
     }),
     defineRoute({
@@ -106,28 +109,33 @@ export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
           schema: Type.Object({ lastClosedSegment: Type.Int64(), filenames: Paths })
         }
       },
-      handle: async ({ query }) => ({
+      handle: async ({ query, rights }) => ({
         json: await listFiles('eventstore', query.lastClosedSegmentBackedUp, {
           ...query,
           context: query.targetContext
-        })
+        }, rights)
       })
     }),
     defineRoute({
       ...LIST,
       path: '/v1/backup/log/filenames',
+      operation: 'LIST_BACKUP_LOGFILES',
       summary: "List the manifest files of a backup (the equivalent of Axon Server's log files)",
       query: Type.Object({ allowStale: AllowStale }),
       responses: PATHS,
-      async handle({ url, query: { allowStale } }) {
+      async handle({ url, query: { allowStale }, rights }) {
         // Scripts request the log once per replication group. Include the group in the list ID, or each request would start a new backup.
         const sent = new URLSearchParams(url.split('?')[1])
         const list = listId('log', sent.get('context') ?? sent.get('targetContext'))
-        const directory = await backups.directory({ list, allowStale })
+        const directory = await backups.directory({ list, allowStale, tenant: tenantOf(rights) })
         return { json: MANIFEST_FILES.map(name => join(directory, name)) }
       }
     })
   ]
+}
+
+function tenantOf(rights: CallRights): CallRights | undefined {
+  return rights.may(undefined, 'CREATE_CONTROLDB_BACKUP') ? undefined : rights
 }
 
 function listId(...identity: (string | null)[]): string {

@@ -45,7 +45,7 @@ export async function startFormation(
   const logFailure = (error: unknown) =>
     log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
   guard.onDiscarded = () => void startFormation(administration, formation).catch(logFailure)
-  if (administration.isInitialised) return
+  if (administration.isInitialised) return warnIfDefaultIsClassic(administration, formation)
   if (hasLeft) {
     log.info('this node was removed from its cluster, and will not join one until it is registered again')
     return
@@ -85,6 +85,15 @@ export async function startFormation(
   }
   // Do not block startup: other nodes may start later, and their names may not resolve until this node is ready.
   autocluster(options).catch(logFailure)
+}
+
+/** `standalone-dcb` applies only to a new node, and never converts existing data. */
+function warnIfDefaultIsClassic(administration: Administration, { settings, log }: FormationOptions): void {
+  if (!settings.boolean(`${PREFIX}.standalone-dcb`)) return
+  if (administration.contexts().some(({ context, dcbContext }) => context === DEFAULT_CONTEXT && !dcbContext))
+    log.warn(
+      `${PREFIX}.standalone-dcb has no effect, because ${DEFAULT_CONTEXT} already exists as a classic context, which rejects DCB calls. Start with empty directories, or convert the context (see docs/how-to/migrate-to-axon-framework-5.md)`
+    )
 }
 
 function parsePeerAddress(text: string): PeerAddress {

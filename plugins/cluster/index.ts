@@ -48,6 +48,7 @@ import { accountRoutes } from './routes/account-routes.js'
 import { clusterRoutes } from './routes/cluster-routes.js'
 import { contextRoutes } from './routes/context-routes.js'
 import { groupRoutes } from './routes/group-routes.js'
+import { localTokenRoutes } from './routes/local-token-routes.js'
 import { nodeRoutes } from './routes/node-routes.js'
 import { quarantineRoutes } from './routes/quarantine-routes.js'
 import { raftRoutes } from './routes/raft-routes.js'
@@ -225,6 +226,7 @@ function httpRoutes(services: Services, settings: Settings): HttpRoute[] {
     ...clusterRoutes(administration, access),
     ...contextRoutes(administration, { developmentMode }),
     statusRoute(statusSources(services), () => administration.contexts().map(({ context }) => context)),
+    ...localTokenRoutes(services.get(EventStoreToken)),
     ...groupRoutes(administration),
     ...accountRoutes(access),
     ...scrubRoutes(repair, settings.string(`${PREFIX}.controldb-backup-location`)!),

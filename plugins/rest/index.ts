@@ -40,7 +40,7 @@ import { processMeters } from './meters/process-meters.js'
 import { RequestMeters } from './meters/request-meters.js'
 import { openApiRoutes } from './openapi/document-routes.js'
 import { swaggerRoutes } from './openapi/swagger-routes.js'
-import { NO_DASHBOARD_MESSAGE, rootRoutes, versionRoute } from './page-route.js'
+import { NO_DASHBOARD_MESSAGE, rootRoutes, thirdPartyRoute, versionRoute } from './page-route.js'
 import { readinessHealth } from './readiness.js'
 import { type RestOptions, restOptions } from './rest-options.js'
 
@@ -101,6 +101,7 @@ export default definePlugin({
       ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? swaggerRoutes() : []),
       ...rootRoutes(product, contextPath, pages),
       versionRoute(common),
+      thirdPartyRoute(),
       currentUserRoute(),
       ...(gate === undefined ? [] : loginRoutes(pages ?? plainLoginPage(product), gate, sessions)),
       ...services.all(HttpRoutes).flatMap(contribution => contribution.routes)

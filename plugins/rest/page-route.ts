@@ -1,4 +1,5 @@
 import { Type } from '../../src/api/index.js'
+import { readBundledFile } from '../../src/kernel/index.js'
 import { type BrowserPages, defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import { isBrowser, requestPath } from './incoming-request.js'
 
@@ -70,6 +71,23 @@ export function versionRoute({ product, version }: Record<'product' | 'version',
       }
     },
     handle: () => ({ json: { productName: product, version } })
+  })
+}
+
+/** Returns the route that serves the licenses of the bundled libraries. */
+export function thirdPartyRoute(): HttpRoute {
+  let licenses: Buffer | undefined
+  return defineRoute({
+    method: 'GET',
+    path: '/v1/info/third-party',
+    operation: 'AUTHENTICATED',
+    group: 'Node',
+    summary: 'Get the licenses of the bundled libraries',
+    responses: { 200: { description: 'The license texts', type: 'text/plain', schema: Type.String() } },
+    async handle() {
+      licenses ??= await readBundledFile('THIRD-PARTY-LICENSES.txt')
+      return { body: licenses }
+    }
   })
 }
 

@@ -34,6 +34,9 @@ export interface ClusterAdministrationOptions {
   readonly wait?: Readonly<FormationStatus>
 }
 
+/** Axon Framework's `AxonServerContainerUtils` names this node when it creates a context, whatever the node is really called. */
+const TEST_HELPER_NODE = 'axonserver'
+
 /** Implements `Administration` on top of a `Cluster`, for the gRPC, HTTP and dashboard front ends. */
 export class ClusterAdministration implements Administration {
   /** Serialises `initialise` and `join`. Otherwise an operator, `standalone` and `autocluster` could bootstrap two clusters. */
@@ -137,7 +140,7 @@ export class ClusterAdministration implements Administration {
       metaData,
       ...(dcbContext && { dcb: true }),
       ...stores,
-      roles,
+      roles: this.#withSoleNode(roles),
       atMs: this.#now()
     })
   }
@@ -234,6 +237,13 @@ export class ClusterAdministration implements Administration {
       throw new ServerError('AXONIQ-2307', `${node} is not a member of context ${context}`)
     }
     return this.options.cluster.transferLeadership(record, node)
+  }
+
+  /** In a cluster of one node, replaces `TEST_HELPER_NODE` with the name of that node. */
+  #withSoleNode(roles: readonly NodeAndRole[]): readonly NodeAndRole[] {
+    const [sole, ...others] = this.options.cluster.admin.metadata.nodes
+    if (sole === undefined || others.length > 0) return roles
+    return roles.map(member => (member.node === TEST_HELPER_NODE ? { ...member, node: sole.name } : member))
   }
 
   #facts(): ClusterObservation {

@@ -4,6 +4,7 @@ import { BytesClient } from '../../bench/client.js'
 import type { EventPage } from '../../plugins/dashboard/state.js'
 import { ConfirmationWithConsistencyMarker } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
+import { GrpcClient } from '../plugins/messaging/grpc-fixture.js'
 import { runMyelin, until } from '../support/cluster-processes.js'
 import { appendRequest, tagsRequest } from '../support/dcb-messages.js'
 import { EventClient, testEvent } from '../support/event-client.js'
@@ -53,8 +54,13 @@ t.test(
     await t.rejects(getHead(), /myelin convert-context -c default/)
     for (const context of ['nowhere', '_admin'])
       t.not((await myelin('convert-context', '-c', context, '--yes')).exitCode, 0)
+    const application = new GrpcClient(server.grpcPort, 'default')
+    t.teardown(() => application.close())
+    application.platformStream().send({ $case: 'register', value: { clientId: '1', componentName: 'shop', tags: {}, version: '4.11' } })
+    await until('the application is connected', async () => (await get('/v1/components/clients')).includes('shop'))
     t.match(await myelin('convert-context', '-c', 'default', '--yes'), {
       exitCode: 0,
+      errors: /cannot be undone.*aggregate cache.*\nshop +1 .*No backup of default is known/s,
       output: /cannot be undone/
     })
     await until('DCB calls are served', () => getHead().then(Boolean, () => false))
@@ -102,6 +108,7 @@ t.test(
     })
 
     t.match(await myelin('backup', 'create', 'saved'), { exitCode: 0 })
+    t.match((await myelin('convert-context', '-c', 'default')).errors, /last backup of default is \d+ s old/)
     await server.stop('SIGKILL')
     t.match(await runMyelin(['backup', 'restore', join(root, 'node', 'saved')], join(root, 'restored')), {
       exitCode: 0

@@ -39,16 +39,19 @@ const TOKEN = {
  * be able to manage accounts even if the `access-control` plugin is left out or replaced.
  */
 export function accountRoutes(access: AccessAdministration): HttpRoute[] {
-  return [
+  const listApplications = (path: string, operation: 'LIST_APPS' | 'RAFT_LIST_APPLICATIONS') =>
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/public/applications',
-      operation: 'LIST_APPS',
+      path,
+      operation,
       summary: 'List the registered applications',
       responses: { 200: { description: 'Tokens are omitted', schema: Type.Array(ApplicationJson) } },
       handle: () => ({ json: access.state.applications.map(applicationJson) })
-    }),
+    })
+  return [
+    listApplications('/v1/public/applications', 'LIST_APPS'),
+    listApplications('/internal/raft/applications', 'RAFT_LIST_APPLICATIONS'),
     defineRoute({
       ...APPLICATION,
       method: 'GET',

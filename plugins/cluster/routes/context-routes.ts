@@ -1,5 +1,6 @@
 import {
   CHANGE_ERRORS,
+  CONVERSION_RISKS,
   ContextJson,
   ContextName,
   CreateContextBody,
@@ -137,7 +138,7 @@ export function contextRoutes(
       operation: 'CREATE_CONTEXT',
       summary: 'Create a context',
       details:
-        'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`.',
+        'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`. In a cluster of one node, the name `axonserver` stands for that node.',
       body: CreateContextBody,
       errors: ['AXONIQ-1304', 'AXONIQ-2308', ...MEMBERSHIP_CHANGE_ERRORS],
       async handle({ body: { context, replicationGroup, roles = [], nodes = [], dcbContext, ...body } }) {
@@ -159,12 +160,11 @@ export function contextRoutes(
       path: '/v1/context/:context/dcb',
       operation: 'CREATE_CONTEXT',
       summary: 'Convert a context to a DCB context',
-      details:
-        'This cannot be undone. The context stays available, and serves DCB calls once its events are indexed by tag.',
+      details: `${CONVERSION_RISKS} \`GET /v1/components/clients\` lists the connected applications, and \`GET /v1/backups\` gives the age of the last backup. The context stays available, and serves DCB calls once its events are indexed by tag.`,
       async handle({ params: { context } }) {
         await administration.convertContext(context)
         return acceptedResponse(
-          `Context ${context} is being converted to a DCB context. This cannot be undone`
+          `Context ${context} is being converted to a DCB context. ${CONVERSION_RISKS}`
         )
       }
     }),

@@ -3,7 +3,7 @@ import { groupBy } from '../../../src/kernel/index.js'
 import type { ClientListEntry, Messaging } from '../../../src/messaging/index.js'
 import {
   ALL_RIGHTS,
-  BadRequest,
+  type CallRights,
   clusterWideResponse,
   defineRoute,
   type HttpRoute,
@@ -20,6 +20,13 @@ const StreamIds = Type.Dictionary(Type.String(), { examples: [{ '1@shop.4e3b': '
 /** Returns the routes for listing the clients of all nodes and for asking a client to reconnect. */
 export function clientRoutes(messaging: Messaging): HttpRoute[] {
   const { activity } = messaging
+  /** Returns the contexts of a client in which the caller has the route's permission. Undefined stands for all contexts. */
+  const contextsOf = async (client: string, rights: CallRights): Promise<(string | undefined)[]> => {
+    if (rights === ALL_RIGHTS) return [undefined]
+    const { rows } = await activity.list('clients')
+    const own = rows.filter(({ clientId, context }) => clientId === client && rights.may(context))
+    return [...new Set(own.map(({ context }) => context))]
+  }
   return [
     defineRoute({
       ...LIST,
@@ -90,13 +97,13 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
       method: 'PATCH',
       path: '/v1/instructions',
       operation: 'RECONNECT_CLIENT',
-      adminContext: true,
+      anyContext: true,
       group: 'Clients',
       summary: 'Ask a client to reconnect',
       query: Type.Object({
         client: ClientId,
         context: Type.Optional(
-          Type.String({ description: "The client's context. Required if access control is enabled." })
+          Type.String({ description: "The client's context. By default, all contexts in which the caller has the permission." })
         )
       }),
       responses: {
@@ -107,15 +114,12 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
         }
       },
       async handle({ query: { client, context }, rights }) {
-        const isRestricted = rights !== ALL_RIGHTS
-        if (isRestricted && context === undefined)
-          throw new BadRequest("Required request parameter 'context' is missing")
-        const reason = 'requested by an operator'
-        const isConnected = await messaging.requestReconnect(
-          client,
-          reason,
-          isRestricted ? context : undefined
+        if (context) rights.check(context)
+        const contexts = context ? [context] : await contextsOf(client, rights)
+        const found = await Promise.all(
+          contexts.map(context => messaging.requestReconnect(client, 'requested by an operator', context))
         )
+        const isConnected = found.includes(true)
         return { body: `${client}: ${isConnected ? 'requested reconnect' : 'not connected to this server'}` }
       }
     })

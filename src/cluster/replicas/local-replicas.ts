@@ -359,7 +359,8 @@ export class LocalReplicas {
     this.#markOpen(id)
     storeVerifier.created(record, member)
     created(record, member)
-    // Test containers wait for the start of this line, so its wording must not change.
+    // Start scripts and test containers wait for these lines, so their wording must not change.
+    if (record.dcb) log.info(`Creating DCB context: ${record.name}`)
     log.info(`${record.replicationGroup}: context ${record.name} created, my role ${member.role}`)
     return undefined
   }

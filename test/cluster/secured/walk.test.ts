@@ -80,8 +80,15 @@ t.test('only public methods and routes work without credentials', { timeout: 120
     const [, port = ''] = /listening for other nodes port=(\d+)/.exec(server.output) ?? []
     const joined = await runMyelin(['register-node', '-S', other.url, '-h', 'localhost', '-p', port])
     t.not(joined.exitCode, 0)
-    t.match(joined.errors, /internal token/)
+    t.match(joined.errors, /handshake with the node at \S+ failed.*internal token/)
+    t.notMatch(joined.errors, /internal port/, 'the address is not blamed')
     t.match(server.output, /access control/)
+  })
+
+  await t.test('the CLI says which system token was rejected', async t => {
+    const directory = t.testdir({ security: { '.token': 'the-token-of-another-node' } })
+    const { errors } = await runMyelin(['contexts', '-S', server.url], directory)
+    t.match(errors, /sent the system token in \S+security\/\.token.*Each node has its own/)
   })
 
   await t.test('HTTP routes need a token and a role', async t => {

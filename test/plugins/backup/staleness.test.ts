@@ -239,6 +239,11 @@ t.test('a script gets current files, or an error', async t => {
   t.same([await list('events'), await list('keys')], [1, 1], 'one run of a script sees one backup')
   t.equal(await list('events'), 2, 'its next run sees a new one')
 
+  const asTenant = () => scripts.directory({ list: 'log', allowStale: false, tenant: { sees: () => true } })
+  const shared = [...(await Promise.all([asTenant(), asTenant()])), await asTenant()]
+  t.match([...new Set(shared)].join(), /^[^,]*application-backups[^,]*$/, 'callers without ADMIN share one backup')
+  t.match(await scripts.directory({ list: 'log', allowStale: false }), /controldb-backups/)
+
   await tiered.admin.createContext({ context: 'new', replicationGroup: CONTEXT })
   await t.rejects(list('new', 'new'), /was taken before this node stored new/)
   t.equal(await list('new', 'new'), 0)

@@ -7,9 +7,9 @@ import { NodeFileSystem } from '../../../src/storage/index.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 
-async function form(argv: string[]) {
+async function form(argv: string[], administration = new MemoryAdministration('node-1')) {
+  const warnings: unknown[] = []
   const clock = new ManualClock()
-  const administration = new MemoryAdministration('node-1')
   const wait: FormationStatus = {}
   const address = { host: 'node-1', grpcPort: 8124, httpPort: 8024 }
   await startFormation(administration, {
@@ -21,14 +21,21 @@ async function form(argv: string[]) {
     },
     fs: new NodeFileSystem(),
     clock,
-    log: silentLogger,
+    log: { ...silentLogger, warn: (text: unknown) => void warnings.push(text) },
     own: { ...address, name: 'node-1', internalHost: 'node-1', internalPort: 8224, tags: {}, disk: 1 },
     applyTemplate: () => Promise.reject(new Error('there is no template')),
     hasLeft: false,
     wait
   })
-  return { clock, administration, wait }
+  return { clock, administration, wait, warnings }
 }
+
+t.test('standalone-dcb warns if the default context is a classic context', async t => {
+  const dcb = ['--axoniq.axonserver.standalone-dcb=true']
+  const classic = await form(['--axoniq.axonserver.standalone=true'])
+  t.match((await form(dcb, classic.administration)).warnings.join(), /standalone-dcb has no effect/)
+  t.same((await form([], classic.administration)).warnings, [])
+})
 
 t.test('a node that forms its cluster by itself says so before its first attempt has failed', async t => {
   const { clock, administration, wait } = await form(['--axoniq.axonserver.autocluster.first=node-1'])

@@ -4,7 +4,7 @@ import { networkInterfaces } from 'node:os'
 import { lookupAddresses, stripIpv6Brackets } from '../../../kernel/index.js'
 
 /** The system token file. A server writes it if access control is enabled, and commands that run in the server's directory use it. */
-const TOKEN_FILE = 'security/.token'
+export const TOKEN_FILE = 'security/.token'
 
 /**
  * Returns the token from `-t`, or else the first line of the system token file. The system token grants full access to its own node and is

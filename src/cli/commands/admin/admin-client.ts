@@ -11,6 +11,8 @@ export interface AdminClientOptions {
   readonly server: string
   readonly tls: ClientTls
   readonly token: string | undefined
+  /** The file from which `token` was read, if the user did not supply it. */
+  readonly tokenFile?: string | undefined
   /** Whether to print lists as the raw JSON from the server. */
   readonly isJson: boolean
   /** Timeout for list requests. A healthy server responds quickly, because it waits at most 2 s for other nodes. */
@@ -143,6 +145,13 @@ export class AdminClient {
     }
   }
 
+  #tokenAdvice(status: number, body: string): string {
+    const { token, tokenFile } = this.options
+    if (status === 401 && token === undefined) return `. ${NO_TOKEN}`
+    if (status !== 403 || tokenFile === undefined || !body.includes('AXONIQ-1001')) return ''
+    return `. The command sent the system token in ${tokenFile}, which is not the one of the node at ${this.server}. Each node has its own: run the command from that node's working directory, or pass a token with -t`
+  }
+
   #get(path: string, timeoutMs?: number): Promise<string> {
     return this.#send('GET', path, { headers: { Accept: 'application/json' }, timeoutMs })
   }
@@ -177,7 +186,7 @@ export class AdminClient {
     const { statusCode: status = 0, statusMessage: reason } = response
     if (status >= 200 && status < 300) return response
     const text = await readText(response)
-    const advice = status === 401 && token === undefined ? `. ${NO_TOKEN}` : ''
+    const advice = this.#tokenAdvice(status, text)
     throw new HttpStatusError(`HTTP/1.1 ${status} ${reason} - ${messageOf(text)}${advice}`, status, url.href)
   }
 }

@@ -1,6 +1,7 @@
 import type { ContextJson, CreateContextBody } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
+import { conversionWarning } from './conversion-warning.js'
 import {
   addMember,
   CONTEXT_OPTION,
@@ -77,16 +78,13 @@ export const convertContext: AdminCommand = {
   name: 'convert-context',
   summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
   description:
-    'The context stays available, and keeps its events, tokens and snapshots. Each new aggregate event uses its position as its sequence number, so sequence numbers will have gaps. Read docs/how-to/migrate-to-axon-framework-5.md first.',
+    'The context stays available, and keeps its events, tokens and snapshots. Each new aggregate event uses its position as its sequence number, so sequence numbers will have gaps. Before it acts, even with --yes, the command prints the risks, the connected applications and the age of the last backup. Read docs/how-to/migrate-to-axon-framework-5.md first.',
   options: [CONTEXT_OPTION, YES_OPTION],
   example: 'convert-context -c orders',
-  run: async (args, client) => {
+  run: async (args, client, warn) => {
     const context = args.required('context')
-    await confirmName(
-      args,
-      context,
-      `Conversion to a DCB context cannot be undone. The sequence numbers of aggregates in ${context} will have gaps. Axon Framework 4 tolerates gaps, but its aggregate cache requires version 4.13.2 or later to handle them. Clients that compute sequence numbers themselves will get conflicts.`
-    )
+    warn(await conversionWarning(client, context))
+    await confirmName(args, context, '')
     await client.change('PUT', `/v1/context/${encodeURIComponent(context)}/dcb`)
     return `Context ${context} is being converted to a DCB context. This cannot be undone.\nEach node serves DCB calls as soon as it has indexed the existing events; the metric myelin.dcb.index.behind shows how many remain.\n`
   }

@@ -1,8 +1,9 @@
+import { resolve } from 'node:path'
 import { type Command, type CommanderError, Option } from 'commander'
 import type { NamedCommand } from '../../cli-command.js'
 import type { CliEnvironment, CommandRegistrar } from '../../environment.js'
 import { type OptionDefinition, ParsedArguments } from '../../options.js'
-import { resolveAccessToken } from './access-token.js'
+import { resolveAccessToken, TOKEN_FILE } from './access-token.js'
 import { AdminClient, HttpStatusError } from './admin-client.js'
 import { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
 import { tlsOptions } from './tls-options.js'
@@ -96,6 +97,7 @@ async function createClient(args: ParsedArguments, warn: (text: string) => void)
     warn,
     tls: tlsOptions(args),
     token: await resolveAccessToken(args.text('access-token'), new URL(server)),
+    tokenFile: args.text('access-token') === undefined ? resolve(TOKEN_FILE) : undefined,
     isJson: args.text('output') === 'json'
   })
 }

@@ -98,7 +98,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     const { name, dcb } = this.context.options
     const message = dcb
       ? `Context ${name} is being converted to a DCB context, and this node has ${this.index.stats.unindexedEvents} events left to index (myelin.dcb.index.behind). Try again later`
-      : `Context ${name} stores events by aggregate, but this call needs a DCB context (the kind that Axon Framework 5 uses). Convert the context with "myelin convert-context -c ${name}", connect to a new context created with "myelin register-context -c NAME --dcb", or start a new server with axoniq.axonserver.standalone-dcb=true`
+      : `Context ${name} stores events by aggregate, but this call needs a DCB context (the kind that Axon Framework 5 uses). Convert the context irreversibly with "myelin convert-context -c ${name}", connect to a new context created with "myelin register-context -c NAME --dcb", or start a new server with axoniq.axonserver.standalone-dcb=true`
     // This status makes clients back off before they retry.
     throw new ServerError('AXONIQ-2311', message, { status: GrpcStatus.FAILED_PRECONDITION })
   }
