@@ -72,7 +72,9 @@ export class BackupScriptSessions {
   /** Returns the directory of the backup for the current script run, creating the backup if needed. Throws AXONIQ-7000 like `create`. */
   async directory(request: BackupFileListRequest): Promise<string> {
     const report = await this.#reportFor(request)
-    const gaps = report.gaps.filter(({ context }) => context === ADMIN_CONTEXT || (request.tenant?.sees(context) ?? true))
+    const gaps = report.gaps.filter(
+      ({ context }) => context === ADMIN_CONTEXT || (request.tenant?.sees(context) ?? true)
+    )
     rejectGaps(report, gaps, request.allowStale)
     return report.folder
   }

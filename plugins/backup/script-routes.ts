@@ -43,12 +43,17 @@ type FileQuery = { readonly context: string; readonly type: string; readonly all
 /** Returns the backup routes of Axon Server, which existing backup scripts use. */
 export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
   /** `route` is part of the list ID, so that calling both listing routes is not mistaken for a repeated request. */
-  const listFiles = async (route: string, after: number, { context, type, allowStale }: FileQuery, rights: CallRights) => {
+  const listFiles = async (
+    route: string,
+    after: number,
+    { context, type, allowStale }: FileQuery,
+    rights: CallRights
+  ) => {
     rights.check(context)
     const { directory, saved } = await backups.context(context, {
       list: listId(route, context, type),
       allowStale,
- tenant: tenantOf(rights)
+      tenant: tenantOf(rights)
     })
     const { segments, keys } = saved
     // Always list the active segment and segments rewritten by a transformation, because they may differ from the script's copies.
@@ -110,10 +115,15 @@ export function backupScriptRoutes(backups: BackupScriptSessions): HttpRoute[] {
         }
       },
       handle: async ({ query, rights }) => ({
-        json: await listFiles('eventstore', query.lastClosedSegmentBackedUp, {
-          ...query,
-          context: query.targetContext
-        }, rights)
+        json: await listFiles(
+          'eventstore',
+          query.lastClosedSegmentBackedUp,
+          {
+            ...query,
+            context: query.targetContext
+          },
+          rights
+        )
       })
     }),
     defineRoute({

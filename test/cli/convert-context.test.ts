@@ -56,8 +56,12 @@ t.test(
       t.not((await myelin('convert-context', '-c', context, '--yes')).exitCode, 0)
     const application = new GrpcClient(server.grpcPort, 'default')
     t.teardown(() => application.close())
-    application.platformStream().send({ $case: 'register', value: { clientId: '1', componentName: 'shop', tags: {}, version: '4.11' } })
-    await until('the application is connected', async () => (await get('/v1/components/clients')).includes('shop'))
+    application
+      .platformStream()
+      .send({ $case: 'register', value: { clientId: '1', componentName: 'shop', tags: {}, version: '4.11' } })
+    await until('the application is connected', async () =>
+      (await get('/v1/components/clients')).includes('shop')
+    )
     t.match(await myelin('convert-context', '-c', 'default', '--yes'), {
       exitCode: 0,
       errors: /cannot be undone.*aggregate cache.*\nshop +1 .*No backup of default is known/s,

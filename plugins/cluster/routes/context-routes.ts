@@ -163,9 +163,7 @@ export function contextRoutes(
       details: `${CONVERSION_RISKS} \`GET /v1/components/clients\` lists the connected applications, and \`GET /v1/backups\` gives the age of the last backup. The context stays available, and serves DCB calls once its events are indexed by tag.`,
       async handle({ params: { context } }) {
         await administration.convertContext(context)
-        return acceptedResponse(
-          `Context ${context} is being converted to a DCB context. ${CONVERSION_RISKS}`
-        )
+        return acceptedResponse(`Context ${context} is being converted to a DCB context. ${CONVERSION_RISKS}`)
       }
     }),
     defineRoute({

@@ -24,7 +24,9 @@ export function localTokenRoutes(eventStore: Pick<EventStore, 'stores'>): HttpRo
       },
       handle: ({ rights }) => ({
         json: Object.fromEntries(
-          [...eventStore.stores()].filter(({ name }) => rights.may(name)).map(store => [store.name, lastToken(store)])
+          [...eventStore.stores()]
+            .filter(({ name }) => rights.may(name))
+            .map(store => [store.name, lastToken(store)])
         )
       })
     })

@@ -103,7 +103,10 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
       query: Type.Object({
         client: ClientId,
         context: Type.Optional(
-          Type.String({ description: "The client's context. By default, all contexts in which the caller has the permission." })
+          Type.String({
+            description:
+              "The client's context. By default, all contexts in which the caller has the permission."
+          })
         )
       }),
       responses: {

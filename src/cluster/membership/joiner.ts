@@ -95,7 +95,10 @@ function explainJoinFailure(address: string, error: unknown): unknown {
   if (!(error instanceof ServerError) || error.code !== 'AXONIQ-1500') return error
   // A handshake that failed for one of these reasons shows that the address is right, and its message has its own remedy.
   if (/certificate|internal.token|access control/i.test(error.message))
-    return new ServerError('AXONIQ-2502', `The handshake with the node at ${address} failed. ${error.message.replace(/^.*? is not connected: /, '')}`)
+    return new ServerError(
+      'AXONIQ-2502',
+      `The handshake with the node at ${address} failed. ${error.message.replace(/^.*? is not connected: /, '')}`
+    )
   return new ServerError(
     'AXONIQ-2502',
     `No cluster node responds at ${address} (${error.message}). Specify the internal port of a running node (8224 by default), not its gRPC or HTTP port`

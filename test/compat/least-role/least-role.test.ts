@@ -1,8 +1,11 @@
 import { once } from 'node:events'
-import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import { fromBinary, fromJsonString, toBinary } from '@bufbuild/protobuf'
+import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import t from 'tap'
-import { PlatformInboundInstruction, PlatformOutboundInstruction } from '../../../src/wire/generated/control.js'
+import {
+  PlatformInboundInstruction,
+  PlatformOutboundInstruction
+} from '../../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage, ROLES } from '../../../src/wire/index.js'
 import { listRpcs } from '../../hostile/support/reflection.js'
 import { until } from '../../support/cluster-processes.js'
@@ -50,16 +53,19 @@ const requested: string[] = []
 
 async function send(role: string, method: string, path: string, body?: string, server = one) {
   requested.push(`${method} ${path.split('?')[0]}`)
-  const response = await fetch(server.url + path.replace('PROCESSOR', 'context=orders&tokenStoreIdentifier=store'), {
-    method,
-    redirect: 'manual',
-    body: body ?? null,
-    headers: {
-      ...(role !== 'NONE' && { 'AxonIQ-Access-Token': tokenOf(role) }),
-      ...(body !== undefined && { 'Content-Type': 'application/json' }),
-      ...(MESSAGE_ROUTE.test(path) && { 'AxonIQ-Context': 'orders' })
+  const response = await fetch(
+    server.url + path.replace('PROCESSOR', 'context=orders&tokenStoreIdentifier=store'),
+    {
+      method,
+      redirect: 'manual',
+      body: body ?? null,
+      headers: {
+        ...(role !== 'NONE' && { 'AxonIQ-Access-Token': tokenOf(role) }),
+        ...(body !== undefined && { 'Content-Type': 'application/json' }),
+        ...(MESSAGE_ROUTE.test(path) && { 'AxonIQ-Context': 'orders' })
+      }
     }
-  })
+  )
   return { status: response.status, text: await response.text() }
 }
 
@@ -67,7 +73,9 @@ function open(role: string, path: string, context = 'orders') {
   const metadata = new Metadata()
   metadata.set('AxonIQ-Access-Token', tokenOf(role))
   metadata.set('AxonIQ-Context', context)
-  return client.makeBidiStreamRequest(path, bytes, bytes, metadata, { deadline: Date.now() + 200_000 }).on('error', () => {})
+  return client
+    .makeBidiStreamRequest(path, bytes, bytes, metadata, { deadline: Date.now() + 200_000 })
+    .on('error', () => {})
 }
 
 /** Connects a client with one event processor, which confirms every instruction. */
@@ -77,7 +85,8 @@ async function connect(clientId: string, context: string) {
     call.write(encodeMessage(PlatformInboundInstruction, { request, instructionId: '' }))
   call.on('data', (message: Buffer) => {
     const { instructionId } = decodeMessage(PlatformOutboundInstruction, message)
-    if (instructionId !== '') write({ $case: 'result', value: { instructionId, success: true, error: undefined } })
+    if (instructionId !== '')
+      write({ $case: 'result', value: { instructionId, success: true, error: undefined } })
   })
   write({ $case: 'register', value: { clientId, componentName: 'shop', tags: {}, version: '4.6' } })
   const segment = { caughtUp: true, replaying: false, onePartOf: 2, tokenPosition: 0, errorState: '' }
@@ -110,15 +119,23 @@ async function runHttpCases(table: string): Promise<string[]> {
       if (!String(status).startsWith(expected) || /^event:error/m.test(text))
         failures.push(`${role} ${method} ${path}: ${status} ${text}`)
     }
-    await until('no membership change is pending', async () =>
-      method === 'GET' || !(await send('SETUP', 'GET', '/v1/public/context')).text.includes('"changePending":true')
+    await until(
+      'no membership change is pending',
+      async () =>
+        method === 'GET' ||
+        !(await send('SETUP', 'GET', '/v1/public/context')).text.includes('"changePending":true')
     )
   }
   return failures
 }
 
 for (const [context, dcbContext] of Object.entries({ orders: false, tagged: true }))
-  await send('SETUP', 'POST', '/v1/context', JSON.stringify({ context, replicationGroup: 'default', dcbContext }))
+  await send(
+    'SETUP',
+    'POST',
+    '/v1/context',
+    JSON.stringify({ context, replicationGroup: 'default', dcbContext })
+  )
 for (const name of [...ROLES, 'ANY']) {
   const contexts = ['ADMIN', 'VIEW_CONFIGURATION'].includes(name) ? ['_admin'] : ['orders', 'tagged']
   // A cluster role has no effect outside `_admin`.
@@ -126,6 +143,7 @@ for (const name of [...ROLES, 'ANY']) {
   await send('SETUP', 'POST', '/v1/applications', JSON.stringify({ name, token: tokenOf(name), roles }))
 }
 await connect('one', 'orders')
+const served = await listRpcs({ duplex: (path: string) => open('SETUP', path) } as never)
 
 await t.test('a client can be asked to reconnect only in the contexts of the caller', async t => {
   await connect('foreign', 'default')
@@ -138,12 +156,16 @@ await t.test('a client can be asked to reconnect only in the contexts of the cal
 await t.test('each documented HTTP request succeeds with its least role', async t => {
   t.same(await runHttpCases(HTTP_CASES), [])
   // A node that has not joined yet knows no applications.
-  const join = JSON.stringify({ internalHostName: 'localhost', internalGrpcPort: ports[2], noContexts: true, name: null })
+  const join = JSON.stringify({
+    internalHostName: 'localhost',
+    internalGrpcPort: ports[2],
+    noContexts: true,
+    name: null
+  })
   t.match(await send('SETUP', 'POST', '/v1/cluster', join, two), { status: 202, text: /joined/ })
   t.same(await runHttpCases(CLUSTER_HTTP_CASES), [])
 })
 
-const served = await listRpcs({ duplex: (path: string) => open('SETUP', path) } as never)
 const methodOf = (name: string) => served.find(({ path }) => path === PACKAGE + name)!.method
 const encode = (name: string, json: string) =>
   Buffer.from(toBinary(methodOf(name).input, fromJsonString(methodOf(name).input, json)))
@@ -180,9 +202,13 @@ async function handleSubscriptionQuery(): Promise<void> {
   const name = 'query.QueryService/OpenStream'
   const call = open('SETUP', PACKAGE + name)
   call.write(encode(name, '{"flowControl":{"clientId":"h","permits":100}}'))
-  call.write(encode(name, '{"subscribe":{"query":"watch","clientId":"h","componentName":"h"},"instructionId":"1"}'))
+  call.write(
+    encode(name, '{"subscribe":{"query":"watch","clientId":"h","componentName":"h"},"instructionId":"1"}')
+  )
   await once(call, 'data')
-  call.once('data', () => call.write(encode(name, '{"subscriptionQueryResponse":{"subscriptionIdentifier":"1","update":{}}}')))
+  call.once('data', () =>
+    call.write(encode(name, '{"subscriptionQueryResponse":{"subscriptionIdentifier":"1","update":{}}}'))
+  )
 }
 
 await t.test('each gRPC method has a case, and succeeds with its least role', async t => {
@@ -193,7 +219,10 @@ await t.test('each gRPC method has a case, and succeeds with its least role', as
     unused.delete(PACKAGE + name)
     for (const role of roles.split('|')) {
       const request = json
-        .replace('PROCESSOR', '{"processorName":"view","tokenStoreIdentifier":"store","contextName":"orders"}')
+        .replace(
+          'PROCESSOR',
+          '{"processorName":"view","tokenStoreIdentifier":"store","contextName":"orders"}'
+        )
         .replace(/\$(\w+)/g, (_, member: string) => String(latest[member]))
       let error = ''
       await until('no transformation is being applied', async () => {
@@ -208,14 +237,22 @@ await t.test('each gRPC method has a case, and succeeds with its least role', as
 
 await t.test('each HTTP route has a case', async t => {
   t.same(await runHttpCases('ADMIN DELETE /v1/cluster/two => 200'), [])
-  const { paths } = JSON.parse((await send('NONE', 'GET', '/v3/api-docs')).text) as { paths: Record<string, object> }
+  const { paths } = JSON.parse((await send('NONE', 'GET', '/v3/api-docs')).text) as {
+    paths: Record<string, object>
+  }
   const routes = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map(method => `${method.toUpperCase()} ${path}`)
   )
   // A request belongs to the route with that exact path if there is one, and otherwise to the route whose parameters match.
   const hasCase = (route: string) => {
     const pattern = new RegExp(`^${route.replace(/\{\w+\}/g, '[^/]+')}$`)
-    return requested.some(request => request === route || (!routes.includes(request) && pattern.test(request)))
+    return requested.some(
+      request => request === route || (!routes.includes(request) && pattern.test(request))
+    )
   }
-  t.same(routes.filter(route => !OWN_ROUTES.test(route) && !hasCase(route)), [], 'add a case for each of these routes')
+  t.same(
+    routes.filter(route => !OWN_ROUTES.test(route) && !hasCase(route)),
+    [],
+    'add a case for each of these routes'
+  )
 })

@@ -241,7 +241,11 @@ t.test('a script gets current files, or an error', async t => {
 
   const asTenant = () => scripts.directory({ list: 'log', allowStale: false, tenant: { sees: () => true } })
   const shared = [...(await Promise.all([asTenant(), asTenant()])), await asTenant()]
-  t.match([...new Set(shared)].join(), /^[^,]*application-backups[^,]*$/, 'callers without ADMIN share one backup')
+  t.match(
+    [...new Set(shared)].join(),
+    /^[^,]*application-backups[^,]*$/,
+    'callers without ADMIN share one backup'
+  )
   t.match(await scripts.directory({ list: 'log', allowStale: false }), /controldb-backups/)
 
   await tiered.admin.createContext({ context: 'new', replicationGroup: CONTEXT })

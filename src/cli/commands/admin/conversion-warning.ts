@@ -44,7 +44,8 @@ function describeApplications(clients: readonly ConnectedClient[], context: stri
 
 function describeBackup({ contexts }: BackupAges, context: string): string {
   const backup = contexts?.find(({ name }) => name === context)
-  if (backup === undefined) return `The age of the last backup of ${context} is unknown. Make sure that you have one.`
+  if (backup === undefined)
+    return `The age of the last backup of ${context} is unknown. Make sure that you have one.`
   if (backup.takenAtMs === undefined)
     return `No backup of ${context} is known. Create one first with "myelin backup create".`
   return `The last backup of ${context} is ${formatAge(backup.ageSeconds)} old (${new Date(backup.takenAtMs).toISOString()}).`
