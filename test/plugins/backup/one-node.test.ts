@@ -193,28 +193,35 @@ t.test('backups of one node', async t => {
     }
   })
 
-  await t.test('the routes of Axon Server list a complete backup, for administrators only', async t => {
-    const folder = await (await send('/v1/backup/createControlDbBackup', {})).text()
-    const events = await get<{ lastClosedSegment: number; filenames: string[] }>(
-      '/v1/backup/eventstore?type=EVENT'
-    )
-    const lists = ['filenames?type=SNAPSHOT', 'filenames?context=empty', 'log/filenames?context=default'].map(
-      path => `/v1/backup/${path}`
-    )
-    for (const file of events.filenames.concat(...(await Promise.all(lists.map(get<string[]>)))))
-      cpSync(file, join(root, 'by-script', relative(folder, file)))
-    await t.resolves(verifyCommand(join(root, 'by-script')))
-    t.same(
-      await get(`/v1/backup/filenames?lastSegmentBackedUp=${events.lastClosedSegment}`),
-      events.filenames.slice(-1)
-    )
-    for (const path of ['eventstore?targetContext=nowhere', 'filenames?context=nowhere'])
-      t.equal((await send(`/v1/backup/${path}`)).status, 404, path)
-    for (const path of [...lists, '/v1/backup/eventstore', '/v1/backups'])
+  await t.test(
+    'the routes of Axon Server list a complete backup, and a separate one for applications',
+    async t => {
+      const folder = await (await send('/v1/backup/createControlDbBackup', {})).text()
+      const events = await get<{ lastClosedSegment: number; filenames: string[] }>(
+        '/v1/backup/eventstore?type=EVENT'
+      )
+      const lists = [
+        'filenames?type=SNAPSHOT',
+        'filenames?context=empty',
+        'log/filenames?context=default'
+      ].map(path => `/v1/backup/${path}`)
+      for (const file of events.filenames.concat(...(await Promise.all(lists.map(get<string[]>)))))
+        cpSync(file, join(root, 'by-script', relative(folder, file)))
+      await t.resolves(verifyCommand(join(root, 'by-script')))
+      t.same(
+        await get(`/v1/backup/filenames?lastSegmentBackedUp=${events.lastClosedSegment}`),
+        events.filenames.slice(-1)
+      )
+      for (const path of ['eventstore?targetContext=nowhere', 'filenames?context=nowhere'])
+        t.equal((await send(`/v1/backup/${path}`)).status, 404, path)
+      for (const path of [lists[0]!, lists[2]!, '/v1/backup/eventstore'])
+        t.match(await (await send(path, undefined, TOKEN)).text(), /application-backups/, path)
+      for (const path of ['/v1/backup/filenames?context=empty', '/v1/backups'])
       t.equal((await send(path, undefined, TOKEN)).status, 403, path)
-    for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
-      t.equal((await send(path, {}, TOKEN)).status, 403, path)
-  })
+      for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
+        t.equal((await send(path, {}, TOKEN)).status, 403, path)
+    }
+  )
 
   await t.test('a node remembers its last backup, and a backup never fills the disk', async t => {
     await server.stop()

@@ -233,9 +233,7 @@ t.test('with access control, a reconnect request applies only to the context tha
     const init = { method: 'PATCH', headers: { 'AxonIQ-Access-Token': 'admin' } }
     return (await fetch(`http://127.0.0.1:${http.port}/v1/instructions?${query}`, init)).status
   }
-  t.same([await reconnect('client=client'), await reconnect('client=client&context=own')], [400, 200])
-  t.same(
-    clients.map(({ out }) => out.written.length),
-    [1, 0]
-  )
+  const written = () => clients.map(({ out }) => out.written.length)
+  t.same([await reconnect('client=client&context=own'), written()], [200, [1, 0]])
+  t.same([await reconnect('client=client'), written()], [200, [2, 1]], 'by default, to all permitted ones')
 })
