@@ -217,7 +217,7 @@ t.test('backups of one node', async t => {
       for (const path of [lists[0]!, lists[2]!, '/v1/backup/eventstore'])
         t.match(await (await send(path, undefined, TOKEN)).text(), /application-backups/, path)
       for (const path of ['/v1/backup/filenames?context=empty', '/v1/backups'])
-      t.equal((await send(path, undefined, TOKEN)).status, 403, path)
+        t.equal((await send(path, undefined, TOKEN)).status, 403, path)
       for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
         t.equal((await send(path, {}, TOKEN)).status, 403, path)
     }
