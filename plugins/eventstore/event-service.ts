@@ -51,8 +51,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'clientStream',
       place: 'leader',
       refuseSize: (events, bytes) => checkTransactionSize(events, bytes, options.limits),
-      open: call =>
-        new TransactionCall(call, new AggregateTransaction(store(call), call, options), options.budget)
+      open: call => new TransactionCall(call, new AggregateTransaction(store(call), call, options))
     },
     leaderMethod(`${SERVICE}/AppendSnapshot`, 'APPEND_SNAPSHOT', async (request, call) => {
       const snapshot = options.interception?.snapshot?.(request, call) ?? request
@@ -73,7 +72,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'bidiStream',
       place: 'store',
       placeOf: first => (requestsLeaderRead(first) ? 'leader' : 'store'),
-      open: call => new ListEventsCall(call, store(call), options.readLimits)
+      open: call => new ListEventsCall(call, store(call))
     },
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeReadHighestSequenceNrRequest(request)

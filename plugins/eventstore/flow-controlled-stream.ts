@@ -1,23 +1,25 @@
 import type { Clock } from '../../src/kernel/index.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { retainableSlice } from '../../src/wire/http2/index.js'
-import { ServerError } from '../../src/wire/index.js'
-import type { FairLimiterTask } from './fair-limiter.js'
-import type { ReadLimits } from './read-limits.js'
+import { admit, ServerError } from '../../src/wire/index.js'
 
 export interface FlowControlOptions {
   readonly clock: Clock
   readonly stallTimeoutMs: number
-  readonly readLimits: ReadLimits
-  /** Returns how many bytes of memory a request holds until its response completes. May be omitted if the amount is negligible. */
+  readonly messageBytesMax: number
+  /** Returns how many bytes of memory the parsed request holds until its response completes. May be omitted if that is negligible. */
   readonly heldBytes?: (request: Buffer) => number
-  /** Whether the client may pause indefinitely. If so, large events are sent without a slot, which a paused client would never release. */
+  /** Whether the client may pause indefinitely. */
   readonly isEndless?: boolean
 }
 
-/** A batch of messages, or a promise that resolves when more are available. The stream holds no slot while it awaits the promise. */
+/** A batch of messages, or a promise that resolves when more are available. The stream holds no loan while it awaits the promise. */
 type Batch = readonly Buffer[] | { readonly until: Promise<void> }
 type Batches = AsyncIterator<Batch>
+
+/** The memory of an ordinary batch: the bytes that are read, and the messages that are made from them. */
+const BATCH_BYTES = 1024 * 1024
+
 type Outcome = 'sent' | 'largeFollows' | 'over'
 
 /**
@@ -27,17 +29,14 @@ type Outcome = 'sent' | 'largeFollows' | 'over'
 export class FlowControlledStream implements StreamListener {
   #cancelled = false
   #hasBackpressure = false
-  /** Ends the current wait for a slot or for the client. */
+  /** Ends the current wait for memory or for the client. */
   #resume: (() => void) | undefined
-  readonly #task: FairLimiterTask
 
   constructor(
     private readonly call: StreamCall,
     private readonly options: FlowControlOptions,
     private readonly respond: (request: Buffer) => AsyncIterable<Batch>
-  ) {
-    this.#task = { caller: call.peer, onGranted: () => this.#resume?.() }
-  }
+  ) {}
 
   onMessage(request: Buffer): void {
     this.#send(retainableSlice(request)).then(
@@ -60,61 +59,44 @@ export class FlowControlledStream implements StreamListener {
   }
 
   async #send(request: Buffer): Promise<void> {
+    const { heldBytes, messageBytesMax } = this.options
+    admit(this.call.memory, heldBytes?.(request))
     const batches = this.respond(request)[Symbol.asyncIterator]()
-    const { requests } = this.options.readLimits
-    const heldBytes = this.options.heldBytes?.(request)
-    if (heldBytes !== undefined && !requests.tryAcquire(this.call.peer, heldBytes))
-      throw new ServerError(
-        'AXONIQ-1900',
-        `The criteria of the reads in progress already use ${requests.usedBytes} bytes of memory. Cancel some reads or try again later`
-      )
     try {
       let outcome: Outcome = 'sent'
       while (outcome !== 'over')
-        outcome = await (outcome === 'sent' ? this.#sendBatch(batches) : this.#sendLarge(batches))
+        outcome = await this.#sendBatch(batches, outcome === 'sent' ? BATCH_BYTES : messageBytesMax)
     } finally {
-      if (heldBytes !== undefined) requests.release(this.call.peer, heldBytes)
       await batches.return?.()
     }
   }
 
-  async #sendLarge(batches: Batches): Promise<Outcome> {
-    const { largeEvents } = this.options.readLimits
-    if (!largeEvents.acquire(this.call.peer, this.#task)) await this.#awaitSlot()
-    try {
-      return await this.#sendBatch(batches)
-    } finally {
-      largeEvents.release(this.call.peer, this.#task)
-    }
-  }
-
-  async #sendBatch(batches: Batches): Promise<Outcome> {
-    const { reads } = this.options.readLimits
-    if (!reads.acquire(this.call.context, this.#task)) await this.#awaitSlot()
+  async #sendBatch(batches: Batches, bytes: number): Promise<Outcome> {
+    if (this.#cancelled) return 'over'
+    const loan = this.call.memory.borrow(bytes, () => this.#resume?.())
     let idle: Promise<void> | undefined
     try {
+      if (!loan.isGranted) await this.#awaitLoan()
       if (this.#cancelled) return 'over'
       const batch = await batches.next()
       if (batch.done || this.#cancelled) return 'over'
       if ('until' in batch.value) idle = batch.value.until
-      else if (batch.value.length === 0 && !this.options.isEndless) return 'largeFollows'
-      // Write the whole batch despite backpressure. Messages held back here would not count towards the transport's memory limit.
+      else if (batch.value.length === 0) return 'largeFollows'
+      // Write the whole batch despite backpressure. Messages held back here would not be charged to anyone.
       else
         for (const message of batch.value)
           this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
     } finally {
-      reads.release(this.call.context, this.#task)
+      loan.repay()
     }
     if (idle !== undefined) await idle
     if (this.#hasBackpressure && !this.#cancelled) await this.#awaitClient()
     return 'sent'
   }
 
-  /** Waits for a limiter slot. Resumes in a later event loop tick, so that a long queue of reads does not block the loop. */
-  #awaitSlot(): Promise<void> {
+  #awaitLoan(): Promise<void> {
     return new Promise(resolve => {
-      this.#resume = () => setImmediate(resolve)
-      if (this.#cancelled) resolve()
+      this.#resume = resolve
     })
   }
 

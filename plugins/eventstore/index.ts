@@ -20,20 +20,18 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
-import { GrpcService, MemoryQuota, messageBytesMax, RestRouteFactory } from '../../src/wire/grpc/index.js'
+import { GrpcService, messageBytesMax, RestRouteFactory } from '../../src/wire/grpc/index.js'
 import { createInterceptorChains, InterceptorRejections } from '../../src/wire/index.js'
 import { readDcbOptions, registerDcb } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
-import { ReadLimits } from './read-limits.js'
 import { schedulerService } from './scheduler-service.js'
 import type { FeatureSetup } from './service-options.js'
 import { readStreamOptions, registerStreams } from './streams/index.js'
 import { registerTransformations } from './transformations/index.js'
 
 const PREFIX = 'axoniq.axonserver'
-const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
 
 /** Provides the event store's gRPC services, health check and metrics. The store itself is opened by the `cluster` plugin. */
 export default definePlugin({
@@ -44,8 +42,6 @@ export default definePlugin({
   requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
   extends: [GrpcService, RestRouteFactory, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
-    const budget = new MemoryQuota(RECEIVE_BYTES_MAX)
-    const readLimits = new ReadLimits()
     const rejections = new InterceptorRejections()
     services.add(MetricsSource, () => rejections)
     services.bind(EventStoreToken, bound =>
@@ -60,8 +56,6 @@ export default definePlugin({
       serviceOptions: bound => ({
         clock: bound.get(Clock),
         stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
-        budget,
-        readLimits,
         limits: limitsOf(settings),
         interception: createInterceptorChains(bound, settings, rejections),
         messageBytesMax: messageBytesMax(settings)
@@ -78,11 +72,8 @@ export default definePlugin({
       services.add(GrpcService, bound => service(bound.get(EventStoreToken), setup.serviceOptions(bound)))
     for (const register of [registerDcb, registerStreams, registerTransformations]) register(setup)
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
-    services.add(MetricsSource, () => readLimits)
     const withLegacyNames = settings.boolean(`${PREFIX}.legacy-metrics-enabled`)
-    services.add(MetricsSource, bound =>
-      eventStoreMetrics(bound.get(EventStoreToken), budget, withLegacyNames)
-    )
+    services.add(MetricsSource, bound => eventStoreMetrics(bound.get(EventStoreToken), withLegacyNames))
   }
 })
 

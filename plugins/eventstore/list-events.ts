@@ -2,8 +2,7 @@ import type { ContextStore, EventTracker } from '../../src/eventstore/index.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { requestDecoder } from '../../src/wire/index.js'
-import { EventStreamWriter } from './event-stream-writer.js'
-import type { ReadLimits } from './read-limits.js'
+import { StreamMemory } from './stream-memory.js'
 
 const decodeGetEventsRequest = requestDecoder('event.GetEventsRequest', GetEventsRequest)
 
@@ -15,15 +14,13 @@ const NAME_LENGTH_MAX = 256
 /** Serves EventStore.ListEvents. The first request opens the tracker, and any request may add permits or exclude payload types. */
 export class ListEventsCall implements StreamListener {
   #tracker: EventTracker | undefined
-  #blacklistBytes = 0
-  readonly #writer: EventStreamWriter
+  readonly #memory: StreamMemory
 
   constructor(
     private readonly call: StreamCall,
-    private readonly store: ContextStore,
-    private readonly limits: ReadLimits
+    private readonly store: ContextStore
   ) {
-    this.#writer = new EventStreamWriter(call, limits.streamedEvents, () => this.#tracker?.resume())
+    this.#memory = new StreamMemory(call, () => this.#tracker?.resume())
   }
 
   onMessage(message: Buffer): void {
@@ -34,10 +31,11 @@ export class ListEventsCall implements StreamListener {
       purpose: [request.processor, request.componentName]
         .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
         .join(' of '),
-      send: event => this.#writer.write(event),
-      hasCapacityFor: bytes => this.#writer.hasCapacityFor(bytes),
+      send: event => this.call.write(event),
+      hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
+      batchSent: () => this.#memory.batchSent(),
       end: error => {
-        this.#release()
+        this.#memory.close()
         if (error === undefined) this.call.end()
         else this.call.fail(error)
       }
@@ -45,10 +43,9 @@ export class ListEventsCall implements StreamListener {
     const tracker = this.#tracker
     for (const { type, revision } of request.blacklist) {
       const bytes = ENTRY_BYTES + type.length + revision.length
-      // If the quota is exhausted, the type is not excluded. The client then receives those events and ignores them.
-      if (!this.limits.blacklists.tryAcquire(this.call.peer, bytes)) break
-      if (tracker.blacklist(type, revision)) this.#blacklistBytes += bytes
-      else this.limits.blacklists.release(this.call.peer, bytes)
+      // If the type does not fit, it is not excluded. The client then receives those events and ignores them.
+      if (!this.call.memory.fits(bytes)) break
+      if (tracker.blacklist(type, revision)) this.call.memory.charge(bytes)
     }
     if (isFirst) tracker.start(request.numberOfPermits)
     else tracker.addPermits(request.numberOfPermits)
@@ -61,16 +58,10 @@ export class ListEventsCall implements StreamListener {
 
   onCancel(): void {
     this.#tracker?.stop()
-    this.#release()
+    this.#memory.close()
   }
 
   onDrain(): void {
-    this.#writer.drained()
-  }
-
-  #release(): void {
-    this.#writer.releaseSlot()
-    this.limits.blacklists.release(this.call.peer, this.#blacklistBytes)
-    this.#blacklistBytes = 0
+    this.#tracker?.resume()
   }
 }

@@ -4,22 +4,24 @@ import { FlowControlledStream, type FlowControlOptions } from './flow-controlled
 
 type Handler<Result> = (request: Buffer, call: ServerCall) => Result
 
-/** Defines a unary method that is served by the context's leader. */
+/** Defines a unary method that is served by the context's leader. Pass `readBytesMax` if it loads stored data; see `unaryMethod`. */
 export function leaderMethod(
   path: string,
   operation: Operation,
-  handler: Handler<Promise<Buffer>>
+  handler: Handler<Promise<Buffer>>,
+  readBytesMax?: number
 ): GrpcMethod {
-  return unaryMethod(path, handler, { place: 'leader', operation })
+  return unaryMethod(path, handler, { place: 'leader', operation, readBytesMax })
 }
 
 /** Defines a unary method that any node with a replica of the context can serve. */
 export function replicaMethod(
   path: string,
   operation: Operation,
-  handler: Handler<Promise<Buffer>>
+  handler: Handler<Promise<Buffer>>,
+  readBytesMax?: number
 ): GrpcMethod {
-  return unaryMethod(path, handler, { place: 'store', operation })
+  return unaryMethod(path, handler, { place: 'store', operation, readBytesMax })
 }
 
 /** Like `leaderMethod`, but the response is an empty stream, as the protocol requires for some calls. */

@@ -14,14 +14,9 @@ import {
   type Tags,
   timer
 } from '../../src/kernel/index.js'
-import type { MemoryQuota } from '../../src/wire/grpc/index.js'
 
 /** Creates the metrics source for each context and for the components that all contexts share. */
-export function eventStoreMetrics(
-  eventStore: EventStore,
-  budget: MemoryQuota,
-  withLegacyNames: boolean
-): MetricsSource {
+export function eventStoreMetrics(eventStore: EventStore, withLegacyNames: boolean): MetricsSource {
   return {
     *measurements() {
       for (const store of eventStore.stores()) {
@@ -30,13 +25,6 @@ export function eventStoreMetrics(
         if (withLegacyNames) yield* legacyMetrics(store, tags)
         yield* storage(store, tags)
       }
-      yield gauge(
-        'myelin.event.receiving',
-        'Memory used by transactions being received',
-        budget.usedBytes,
-        {},
-        'bytes'
-      )
       yield* indexes(eventStore)
       yield* storageFailures(eventStore)
       const { stats } = eventStore.checkpointer

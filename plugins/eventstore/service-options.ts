@@ -1,16 +1,12 @@
 import type { AppendLimits, ContextStore } from '../../src/eventstore/index.js'
 import type { Clock, Measurement, ServiceRegistry, Services, Settings, Tags } from '../../src/kernel/index.js'
-import type { MemoryQuota } from '../../src/wire/grpc/index.js'
 import type { InterceptorChains } from '../../src/wire/index.js'
-import type { ReadLimits } from './read-limits.js'
 
 /** The options shared by the gRPC services of all features. */
 export interface EventServiceOptions {
   readonly clock: Clock
   /** axoniq.axonserver.event.aggregate.timeout */
   readonly stallTimeoutMs: number
-  readonly budget: MemoryQuota
-  readonly readLimits: ReadLimits
   readonly limits: AppendLimits
   /** axoniq.axonserver.max-message-size */
   readonly messageBytesMax: number

@@ -1,5 +1,6 @@
-import type { MemoryQuota, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import type { Reservation } from '../../src/kernel/index.js'
+import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { overloadError, type ServerError } from '../../src/wire/index.js'
 
 /** The minimum memory charged for an event, even an empty one. */
 export const EVENT_MEMORY_BYTES_MIN = 128
@@ -16,20 +17,21 @@ export interface IncomingTransaction<Result> {
 
 /** Receives a transaction, and commits it when the client half-closes the call. Any other ending discards the transaction. */
 export class TransactionCall<Result> implements StreamListener {
-  #heldBytes = 0
+  /** Separate from the call's memory, because a commit continues if the client cancels. */
+  readonly #memory: Reservation
 
   constructor(
     private readonly call: StreamCall,
     /** The open transaction, or undefined once it has been committed or discarded. */
-    private transaction: IncomingTransaction<Result> | undefined,
-    /** Limits the total memory of all transactions being received. */
-    private readonly budget: MemoryQuota
-  ) {}
+    private transaction: IncomingTransaction<Result> | undefined
+  ) {
+    this.#memory = call.memory.fork()
+  }
 
   onMessage(message: Buffer): void {
     const { transaction } = this
     if (transaction === undefined) return
-    const refusal = transaction.add(message) ?? this.#reserve(transaction.heldBytes - this.#heldBytes)
+    const refusal = transaction.add(message) ?? this.#reserve(transaction.heldBytes - this.#memory.amount)
     if (refusal === undefined) return
     this.onCancel()
     this.call.fail(refusal)
@@ -47,22 +49,16 @@ export class TransactionCall<Result> implements StreamListener {
         },
         (error: unknown) => this.call.fail(error)
       )
-      .finally(() => this.budget.release(this.call.peer, this.#heldBytes))
+      .finally(() => this.#memory.close())
   }
 
   onCancel(): void {
     if (this.transaction === undefined) return
     this.transaction = undefined
-    this.budget.release(this.call.peer, this.#heldBytes)
+    this.#memory.close()
   }
 
   #reserve(bytes: number): ServerError | undefined {
-    if (!this.budget.tryAcquire(this.call.peer, bytes))
-      return new ServerError(
-        'AXONIQ-1900',
-        `Too many transactions are being received at the same time (${this.budget.usedBytes} bytes). Try again later`
-      )
-    this.#heldBytes += bytes
-    return undefined
+    return this.#memory.tryCharge(bytes) ? undefined : overloadError(this.#memory, bytes)
   }
 }

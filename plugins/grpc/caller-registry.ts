@@ -1,6 +1,9 @@
 import type { Socket } from 'node:net'
+import type { Owner } from '../../src/kernel/index.js'
+import type { ConnectionShares } from '../../src/wire/index.js'
 
 interface Caller {
+  readonly socket: Socket
   readonly certificate: string | undefined
   isAuthenticated: boolean
 }
@@ -9,8 +12,7 @@ interface Caller {
 export class CallerRegistry {
   readonly #byPeer = new Map<string, Caller>()
 
-  /** `onAuthenticated` runs once per connection, when its first call passes access control. */
-  constructor(private readonly onAuthenticated: (peer: string) => void) {}
+  constructor(private readonly shares: ConnectionShares) {}
 
   /**
    * Registers a connection. Returns false if `peer` is already registered, which can happen when a client connects to two local addresses.
@@ -18,7 +20,7 @@ export class CallerRegistry {
    */
   add(peer: string, socket: Socket, certificate: string | undefined): boolean {
     if (this.#byPeer.has(peer)) return false
-    this.#byPeer.set(peer, { certificate, isAuthenticated: false })
+    this.#byPeer.set(peer, { socket, certificate, isAuthenticated: false })
     socket.once('close', () => this.#byPeer.delete(peer))
     return true
   }
@@ -32,10 +34,11 @@ export class CallerRegistry {
     return this.#byPeer.get(peer)?.isAuthenticated === false
   }
 
-  markAuthenticated(peer: string): void {
-    const caller = this.#byPeer.get(peer)
-    if (caller === undefined || caller.isAuthenticated) return
+  /** Records that a call on the connection `owner.client` has passed access control. */
+  markAuthenticated(owner: Owner): void {
+    const caller = this.#byPeer.get(owner.client)
+    if (caller === undefined) return
     caller.isAuthenticated = true
-    this.onAuthenticated(peer)
+    this.shares.claim(caller.socket, owner)
   }
 }

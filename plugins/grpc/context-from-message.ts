@@ -7,6 +7,7 @@ import {
   type StreamListener,
   type StreamMethod
 } from '../../src/wire/grpc/index.js'
+import { admit, ownerOf } from '../../src/wire/index.js'
 
 /** Wraps a method that has `contextOf`. Authorization, forwarding and `open` are deferred until the first message supplies the context. */
 export function withContextFromMessage(method: GrpcMethod, gate: ContextGate | undefined): GrpcMethod {
@@ -48,6 +49,8 @@ class NamedContextStream implements StreamListener {
     call.rights.check(context)
     const refusal = contextRefusal(method, context, this.gate)
     if (refusal !== undefined) throw refusal
+    call.memory.transfer(ownerOf(context, call.rights, call.memory.owner.client))
+    admit(call.memory)
     this.#unwatchRights = call.rights.hold(context, error => {
       call.fail(error)
       this.onCancel()

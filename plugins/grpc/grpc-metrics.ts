@@ -6,13 +6,10 @@ import type { MethodCounters } from './method-table.js'
 export function* grpcMeasurements(server: GrpcServer): Iterable<Measurement> {
   for (const { method, counters } of server.methods.methods)
     if (counters.calls > 0) yield* methodMeasurements(counters, { method: method.path.slice(1) })
-  const { connections, reassembly, anonymousCalls } = server
-  yield gauge('grpc.server.awaited', 'Bytes buffered for incomplete messages', reassembly.bytes, {}, 'bytes')
+  const { connections } = server
   yield gauge('grpc.server.connections', 'Open connections', connections.open)
   const refused = 'Connections rejected because myelin.grpc.max-connections was reached'
   yield counter('grpc.server.connections.refused', refused, connections.dropped)
-  const anonymous = 'Memory reserved for calls that require no token'
-  yield gauge('grpc.server.anonymous.memory', anonymous, anonymousCalls.usedBytes, {}, 'bytes')
   yield* server.transport.measurements()
 }
 

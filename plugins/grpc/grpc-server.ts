@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
-import { type Clock, systemClock } from '../../src/kernel/index.js'
-import { type ContextGate, type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
-import { ReassemblyBudget, type TransportCall } from '../../src/wire/http2/index.js'
-import { type AccessGate, type PortTls, TcpListener } from '../../src/wire/index.js'
+import { AdmissionControl, type Clock, systemClock } from '../../src/kernel/index.js'
+import type { ContextGate, GrpcService } from '../../src/wire/grpc/index.js'
+import type { TransportCall } from '../../src/wire/http2/index.js'
+import { type AccessGate, ConnectionShares, type PortTls, TcpListener } from '../../src/wire/index.js'
 import { BuiltInTransport } from './built-in/built-in-transport.js'
 import { CallerRegistry } from './caller-registry.js'
 import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
@@ -28,15 +28,12 @@ export interface GrpcServerOptions
   readonly gate?: ContextGate | undefined
   readonly clock?: Clock
   readonly access?: AccessGate | undefined
-  readonly reassemblyBytesMax?: number
+  readonly admission?: AdmissionControl
   readonly connectionsMax: number
   readonly drainMs: number
   readonly sessionCheckMs?: number
 }
 
-/** Maximum total size of the incomplete messages of all calls. */
-const REASSEMBLY_BYTES_MAX = 256 * 1024 * 1024
-const ANONYMOUS_CALLS_BYTES_MAX = 32 * 1024 * 1024
 /** Default for `TransportOptions.sessionCheckMs`. */
 const SESSION_CHECK_MS = 20_000
 
@@ -44,26 +41,21 @@ const SESSION_CHECK_MS = 20_000
 export class GrpcServer {
   readonly methods: MethodTable
   readonly connections: TcpListener
-  readonly reassembly: ReassemblyBudget
   readonly transport: Transport
-  /** The memory quota for calls to methods that require no token. */
-  readonly anonymousCalls = new MemoryQuota(ANONYMOUS_CALLS_BYTES_MAX)
-  readonly #callers = new CallerRegistry(peer => this.connections.trust(peer))
+  readonly #callers: CallerRegistry
 
   constructor(private readonly options: GrpcServerOptions) {
     this.methods = new MethodTable(options.services)
-    this.reassembly = new ReassemblyBudget(options.reassemblyBytesMax ?? REASSEMBLY_BYTES_MAX)
+    const { admission = new AdmissionControl(), access, connectionsMax: max } = options
+    const slots = admission.slots({ name: 'gRPC connections', max, property: 'myelin.grpc.max-connections' })
+    this.#callers = new CallerRegistry(new ConnectionShares(slots, peer => this.connections.trust(peer)))
     const transportOptions = {
       ...options,
       clock: options.clock ?? systemClock,
-      reassembly: this.reassembly,
-      isUnauthenticated: (peer: string) => this.#callers.isUnauthenticated(peer),
+      memory: admission.memory,
+      isUnauthenticated: (peer: string) => access !== undefined && this.#callers.isUnauthenticated(peer),
       sessionCheckMs: options.sessionCheckMs ?? SESSION_CHECK_MS,
-      serve: createCallDispatcher(this.methods, {
-        ...options,
-        callers: this.#callers,
-        anonymousCalls: this.anonymousCalls
-      })
+      serve: createCallDispatcher(this.methods, { ...options, callers: this.#callers })
     }
     this.transport =
       options.transport === 'own'
@@ -90,14 +82,9 @@ export class GrpcServer {
   }
 
   #accept(socket: Socket): void {
-    const { access, tls } = this.options
     const peer = `${socket.remoteAddress}:${socket.remotePort}`
-    if (access === undefined) this.connections.trust(peer)
-    else if (!this.#callers.add(peer, socket, tls?.clientOf(socket))) {
-      socket.destroy()
-      return
-    }
-    this.transport.accept(socket)
+    if (this.#callers.add(peer, socket, this.options.tls?.clientOf(socket))) this.transport.accept(socket)
+    else socket.destroy()
   }
 
   /** Waits up to `drainMs` for in-flight calls, then closes the remaining connections. */

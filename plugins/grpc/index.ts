@@ -1,4 +1,5 @@
 import {
+  Admission,
   Clock,
   definePlugin,
   HealthCheck,
@@ -40,7 +41,7 @@ export default definePlugin({
   name: 'grpc',
   version: '1.0.0',
   kernel: '*',
-  requires: [Logger, Clock],
+  requires: [Logger, Clock, Admission],
   optional: [Tls, AccessGate, ContextGate, RouteResolver, NodeCalls, ClientMethods],
   // Services run the interceptors, so the plugins that provide them must start before the first call.
   collects: [Interceptor, GrpcService, HealthCheck],
@@ -55,6 +56,7 @@ export default definePlugin({
         ...readOptions(settings),
         tls: resolvePortTls(bound, settings, 'grpc'),
         clock: bound.get(Clock),
+        admission: bound.get(Admission),
         log
       })
     })
@@ -78,13 +80,14 @@ export default definePlugin({
     services.find(ClientMethods)?.serve(
       served.flatMap(({ methods }) => methods),
       gate,
-      services.find(AccessGate)
+      services.find(AccessGate),
+      services.get(Admission).memory
     )
   },
   stop: ({ services }) => services.get(GatewayToken).stop()
 })
 
-function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
+function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log' | 'admission'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
     host: parseBindAddress(settings.string('myelin.grpc.bind-address')),
@@ -117,6 +120,7 @@ function createForwarding(services: Services, settings: Settings): CallForwarder
     routes,
     calls,
     clock: services.get(Clock),
+    admission: services.get(Admission),
     waitForLeaderMs: waitForLeaderMs(settings)
   })
 }

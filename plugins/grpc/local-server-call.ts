@@ -1,4 +1,4 @@
-import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
+import { type Reservation, systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
 import type {
   GrpcMethod,
   LocalCaller,
@@ -6,7 +6,7 @@ import type {
   StreamListener,
   UnaryCall
 } from '../../src/wire/grpc/index.js'
-import type { CallRights } from '../../src/wire/index.js'
+import { admit, type CallRights, ServerError } from '../../src/wire/index.js'
 
 const UNSENT_BYTES_MAX = 64 * 1024
 
@@ -16,6 +16,8 @@ export class LocalServerCall implements StreamCall, UnaryCall {
   readonly context: string
   readonly rights: CallRights
   readonly peer: string
+  /** Created when the call starts, because only `run` can close it. */
+  memory!: Reservation
   readonly metadata = { get: () => undefined }
   cancelled = false
   unsentBytes = 0
@@ -41,6 +43,8 @@ export class LocalServerCall implements StreamCall, UnaryCall {
     const { signal } = this.caller
     if (signal.aborted) return
     signal.addEventListener('abort', this.#cancel)
+    this.memory = this.caller.memory.fork()
+    this.memory.onEvict(reason => this.#evict(reason))
     try {
       this.#send(requests)
       while (!signal.aborted) {
@@ -48,6 +52,7 @@ export class LocalServerCall implements StreamCall, UnaryCall {
         if (response !== undefined) {
           this.unsentBytes -= response.length
           yield response
+          this.memory.release(response.length)
         } else if (this.#failure !== undefined) throw this.#failure.error
         else if (this.#isEnded) return
         else await this.#nextResponse()
@@ -55,6 +60,7 @@ export class LocalServerCall implements StreamCall, UnaryCall {
     } finally {
       signal.removeEventListener('abort', this.#cancel)
       this.#cancel()
+      this.memory.close()
     }
   }
 
@@ -62,6 +68,7 @@ export class LocalServerCall implements StreamCall, UnaryCall {
     if (this.#isEnded) return false
     this.#unsent.push(message)
     this.unsentBytes += message.length
+    this.memory.charge(message.length)
     this.#isFull ||= this.unsentBytes >= UNSENT_BYTES_MAX
     this.#wake()
     return !this.#isFull
@@ -97,6 +104,7 @@ export class LocalServerCall implements StreamCall, UnaryCall {
       method.handle(requests[0] ?? Buffer.alloc(0), this)
       return
     }
+    if (!method.chargesRequest) for (const { length } of requests) admit(this.memory, length)
     const listener = method.open(this)
     this.#listener = listener
     for (const request of requests) if (!this.#isEnded) listener.onMessage(request)
@@ -112,6 +120,14 @@ export class LocalServerCall implements StreamCall, UnaryCall {
     await yieldToEventLoop(systemClock)
     this.#isFull = false
     if (!this.#isEnded) this.#listener?.onDrain?.()
+  }
+
+  #evict(reason: string): void {
+    this.#unsent.length = 0
+    this.#failure = { error: new ServerError('AXONIQ-1900', reason) }
+    this.#cancel()
+    // The consumer may be stuck on a response that it has already received.
+    this.caller.memory.evict(reason)
   }
 
   readonly #cancel = (): void => {

@@ -1,21 +1,22 @@
-import type { Logger } from '../../src/kernel/index.js'
+import type { Logger, Reservation } from '../../src/kernel/index.js'
 import {
   type CallMetadata,
   type ContextGate,
   contextRefusal,
   type GrpcMethod,
-  type MemoryQuota,
   type ServerCall,
   toCallStatus
 } from '../../src/wire/grpc/index.js'
 import { type CallListener, GrpcStatusError, type TransportCall } from '../../src/wire/http2/index.js'
 import {
   type AccessGate,
+  admit,
   anonymousRights,
   CallRights,
   GrpcStatus,
   type Identity,
   MalformedMessageError,
+  ownerOf,
   ServerError
 } from '../../src/wire/index.js'
 import type { CallerRegistry } from './caller-registry.js'
@@ -27,14 +28,10 @@ export interface ServerCallOptions {
   /** Undefined if access control is disabled, in which case every call is allowed. */
   readonly access?: AccessGate | undefined
   readonly callers: CallerRegistry
-  /** Limits the memory of calls to methods that require no token. */
-  readonly anonymousCalls: MemoryQuota
 }
 
 /** Maximum message size, before and after decompression, for a method that requires no token. */
 const ANONYMOUS_MESSAGE_BYTES_MAX = 12 * 1024
-/** Memory charged for each call to a method that requires no token. It covers the call's headers and its message. */
-const ANONYMOUS_CALL_BYTES = 16 * 1024
 
 export type MethodInfo = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
 
@@ -46,7 +43,6 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
   protected isPaused = false
   #isEnded = false
   #isAborted = false
-  #releaseQuota: (() => void) | undefined
   #unwatch: (() => void) | undefined
 
   constructor(
@@ -70,6 +66,10 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     return this.call.peer
   }
 
+  get memory(): Reservation {
+    return this.call.memory
+  }
+
   get cancelled(): boolean {
     return this.#isAborted || (!this.#isEnded && this.call.isAborted)
   }
@@ -81,7 +81,8 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
 
   /** Authorizes the caller and checks the context before any message is read, then hands the call to the service. */
   open(): void {
-    if (this.subject.operation === 'OPEN' && !this.#admitAnonymous()) return
+    this.memory.onEvict(reason => this.#evict(reason))
+    if (this.subject.operation === 'OPEN') this.call.limitMessages(ANONYMOUS_MESSAGE_BYTES_MAX)
     try {
       const identity = this.#identify()
       if (identity instanceof Promise) this.#admitLater(identity)
@@ -116,7 +117,7 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
   /** Notifies the service, at most once, that the call was aborted. Returns true if the service is still working and will end the call. */
   protected abstract release(): boolean
 
-  onError(error: GrpcStatusError): void {
+  onError(error: Error): void {
     this.abort(error)
   }
 
@@ -161,18 +162,9 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     this.#unwatch = undefined
   }
 
-  #admitAnonymous(): boolean {
-    const { anonymousCalls } = this.options
-    if (!anonymousCalls.tryAcquire(this.peer, ANONYMOUS_CALL_BYTES)) {
-      this.finish(
-        GrpcStatus.RESOURCE_EXHAUSTED,
-        'Too many unauthenticated calls are open; close some and retry'
-      )
-      return false
-    }
-    this.#releaseQuota = () => anonymousCalls.release(this.peer, ANONYMOUS_CALL_BYTES)
-    this.call.limitMessages(ANONYMOUS_MESSAGE_BYTES_MAX)
-    return true
+  #evict(reason: string): void {
+    this.abort(new ServerError('AXONIQ-1900', reason))
+    this.call.evict()
   }
 
   /** Authenticates the caller. Returns undefined if access control is disabled or the method is open to everyone. */
@@ -203,6 +195,12 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     if (identity !== undefined) this.#checkRights(identity)
     const refusal = contextRefusal(this.subject, this.context, this.options.gate)
     if (refusal !== undefined) throw refusal
+    if (this.subject.operation !== 'OPEN') {
+      const owner = ownerOf(this.subject.anyContext ? undefined : this.context, this.rights, this.peer)
+      this.options.callers.markAuthenticated(owner)
+      this.memory.transfer(owner)
+    }
+    admit(this.memory)
     this.onAdmitted()
   }
 
@@ -211,12 +209,10 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     const context = anyContext ? undefined : this.context
     this.rights = new CallRights(this.options.access!, identity, operation)
     this.rights.check(context)
-    this.options.callers.markAuthenticated(this.peer)
     this.#unwatch = this.rights.hold(context, error => this.abort(error))
   }
 
   #close(): void {
-    this.#releaseQuota?.()
     this.unwatchRights()
     this.#isEnded = true
     this.counters.active--

@@ -1,6 +1,6 @@
 import type { StreamCall, StreamListener, StreamMethod } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
-import { GrpcStatus } from '../../src/wire/index.js'
+import { admit, GrpcStatus } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'
 import { messageCountError, ServerCallBase, type ServerCallOptions } from './server-call-base.js'
 
@@ -33,6 +33,8 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
       return
     }
     try {
+      if (this.#method.kind === 'serverStream' && !this.#method.chargesRequest)
+        admit(this.memory, message.length)
       this.#listener?.onMessage(message)
     } catch (error) {
       this.abort(error)
@@ -58,10 +60,6 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
 
   get unsentBytes(): number | undefined {
     return this.call.unsentBytes
-  }
-
-  occupy(bytes: number): void {
-    this.call.occupy?.(bytes)
   }
 
   end(): void {

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
-import type { Clock, Logger, Measurement } from '../../src/kernel/index.js'
-import type { ReassemblyBudget, TransportCall } from '../../src/wire/http2/index.js'
+import type { Clock, Logger, Measurement, SharedResource } from '../../src/kernel/index.js'
+import type { TransportCall } from '../../src/wire/http2/index.js'
 
 /** An HTTP/2 and gRPC implementation that serves accepted connections. */
 export interface Transport {
@@ -24,7 +24,7 @@ export interface TransportOptions {
   readonly keepAliveTimeoutMs: number
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
-  readonly reassembly: ReassemblyBudget
+  readonly memory: SharedResource
   /** For the built-in transport, the preface timeout when keepalive is disabled. For grpc-js, the `SessionWatchdog` interval. */
   readonly sessionCheckMs: number
 }

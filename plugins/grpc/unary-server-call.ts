@@ -1,6 +1,6 @@
 import type { UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
-import { reassemblyLimitError, type TransportCall } from '../../src/wire/http2/index.js'
-import { GrpcStatus } from '../../src/wire/index.js'
+import type { TransportCall } from '../../src/wire/http2/index.js'
+import { GrpcStatus, overloadError } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'
 import { messageCountError, ServerCallBase, type ServerCallOptions } from './server-call-base.js'
 
@@ -95,14 +95,12 @@ export class UnaryServerCall extends ServerCallBase implements UnaryCall {
 
   /** Buffers the request until the half-close arrives. */
   #hold(request: Buffer): void {
-    const { reassembly } = this.call
-    this.#request = request
-    reassembly?.change(request.length)
-    if (reassembly?.isExceeded) this.fail(reassemblyLimitError(reassembly))
+    if (this.memory.tryCharge(request.length)) this.#request = request
+    else this.fail(overloadError(this.memory, request.length))
   }
 
   #releaseRequest(): void {
-    if (this.#request !== undefined) this.call.reassembly?.change(-this.#request.length)
+    if (this.#request !== undefined) this.memory.release(this.#request.length)
     this.#request = undefined
   }
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import {
+  Admission,
   Clock,
   definePlugin,
   HealthCheck,
@@ -32,7 +33,7 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   provides: [MessagingToken],
-  requires: [Clock, Logger],
+  requires: [Clock, Logger, Admission],
   optional: [NodeCalls],
   extends: [GrpcService, HttpRoutes, NodeService, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
@@ -43,6 +44,7 @@ export default definePlugin({
         clock: bound.get(Clock),
         log: bound.get(Logger).child({ logger: 'io.axoniq.axonserver.message' }),
         randomId: randomUUID,
+        memory: bound.get(Admission).memory,
         node: messagingNode(settings, bound, log),
         calls: bound.find(NodeCalls)
       })
@@ -72,8 +74,12 @@ export default definePlugin({
       )
     }))
     services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })
-    services.add(HealthCheck, bound => routerHealth('command', bound.get(MessagingToken).commands))
-    services.add(HealthCheck, bound => routerHealth('query', bound.get(MessagingToken).queries))
+    services.add(HealthCheck, bound =>
+      routerHealth('command', bound.get(MessagingToken).commands, bound.get(Clock))
+    )
+    services.add(HealthCheck, bound =>
+      routerHealth('query', bound.get(MessagingToken).queries, bound.get(Clock))
+    )
     const withLegacyNames = settings.boolean('axoniq.axonserver.legacy-metrics-enabled')
     services.add(MetricsSource, bound => commandMetrics(bound.get(MessagingToken).commands, withLegacyNames))
     services.add(MetricsSource, bound => queryMetrics(bound.get(MessagingToken).queries, withLegacyNames))

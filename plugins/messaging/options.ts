@@ -16,8 +16,7 @@ export function messagingOptions(settings: Settings): MessagingOptions {
   const common = {
     messageBytesMax: messageBytesMax(settings),
     scanIntervalMs,
-    inProgressPerContextMax: contextLimit < 0 ? Number.POSITIVE_INFINITY : contextLimit,
-    heldBytesMax: settings.number('myelin.messaging.held-bytes-max')
+    inProgressPerContextMax: contextLimit < 0 ? Number.POSITIVE_INFINITY : contextLimit
   }
   return {
     commands: {

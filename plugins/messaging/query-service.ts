@@ -51,6 +51,7 @@ export function queryService(
         path: `${SERVICE}/Query`,
         kind: 'serverStream',
         operation: 'DISPATCH_QUERY',
+        chargesRequest: true,
         open: call => new QueryCall(call, queries, queryIntake)
       },
       {

@@ -9,12 +9,12 @@ export class RegistrationMemoryTracker {
   readonly #byName = new Map<string, number>()
   #identityBytes = 0
 
-  constructor(private readonly call: Pick<StreamCall, 'occupy'>) {}
+  constructor(private readonly call: Pick<StreamCall, 'memory'>) {}
 
   /** Charges for an instruction that carries the client's names or tags. Only the largest such instruction is counted. */
   identify({ length }: Buffer): void {
     if (length <= this.#identityBytes) return
-    this.call.occupy?.((length - this.#identityBytes) * DECODED_FACTOR)
+    this.call.memory.charge((length - this.#identityBytes) * DECODED_FACTOR)
     this.#identityBytes = length
   }
 
@@ -23,7 +23,7 @@ export class RegistrationMemoryTracker {
     const bytes = ENTRY_BYTES + instruction.length * DECODED_FACTOR
     this.identify(instruction)
     this.#byName.set(name, (this.#byName.get(name) ?? 0) + bytes)
-    this.call.occupy?.(bytes)
+    this.call.memory.charge(bytes)
   }
 
   replace(name: string, instruction: Buffer): void {
@@ -32,7 +32,7 @@ export class RegistrationMemoryTracker {
   }
 
   remove(name: string): void {
-    this.call.occupy?.(-(this.#byName.get(name) ?? 0))
+    this.call.memory.charge(-(this.#byName.get(name) ?? 0))
     this.#byName.delete(name)
   }
 }

@@ -1,21 +1,74 @@
-import type { HealthCheck } from '../../src/kernel/index.js'
-import type { MessageKind, MessageRouter } from '../../src/messaging/index.js'
+import { type Clock, type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
+import type { HandlerStream, MessageKind, MessageRouter } from '../../src/messaging/index.js'
 
 const WAITING_KEYS = { command: 'waitingCommands', query: 'waitingQueries' }
+const PLURALS = { command: 'commands', query: 'queries' }
+/** A handler is stuck if it has responded to none of this many messages for this long. A few slow messages are not a fault. */
+const STUCK_THRESHOLDS = [
+  { messages: 100, silentMs: 5000 },
+  { messages: 10, silentMs: 60_000 }
+]
 
-/** Returns the `command` or `query` component of /actuator/health. It reports WARN if a handler has queued messages and no permits. */
-export function routerHealth(kind: MessageKind, router: MessageRouter): HealthCheck {
+/** A period in which a handler has received messages, but has not responded to any. */
+interface Silence {
+  readonly responses: number
+  readonly sinceMs: number
+}
+
+/**
+ * Returns the `command` or `query` component of /actuator/health. It reports WARN, and names the handler, if a handler has stopped
+ * responding, or has queued messages and no permits.
+ */
+export function routerHealth(kind: MessageKind, router: MessageRouter, clock: Clock): HealthCheck {
+  const silences = new WeakMap<HandlerStream, Silence>()
+
+  /** Time is measured from the first check that saw the silence, so that the routers need not read the clock for every message. */
+  function silentMs(handler: HandlerStream): number {
+    const { responses, sentSinceResponse } = handler
+    const nowMs = clock.monotonicMs()
+    if (sentSinceResponse === 0) silences.delete(handler)
+    else if (silences.get(handler)?.responses !== responses)
+      silences.set(handler, { responses, sinceMs: nowMs })
+    return nowMs - (silences.get(handler)?.sinceMs ?? nowMs)
+  }
+
   return {
     name: kind,
     check: () => {
       const details: Record<string, unknown> = {}
-      let isStuck = false
-      for (const { streamId, context, queue } of router.handlers()) {
+      const problems: Problem[] = []
+      for (const handler of router.handlers()) {
+        const { streamId, context, queue } = handler
         details[`${streamId}.${context}.${WAITING_KEYS[kind]}`] = queue.waiting
         details[`${streamId}.${context}.permits`] = queue.permits
-        if (queue.waiting > 0 && queue.permits <= 0) isStuck = true
+        const problem = problemOf(handler, silentMs(handler))
+        if (problem !== undefined) problems.push(problem)
       }
-      return { status: isStuck ? 'WARN' : 'UP', details }
+      return healthOf(problems, details)
     }
+  }
+}
+
+function problemOf(handler: HandlerStream, silentMs: number): Problem | undefined {
+  const { kind, context, clientId, componentName, queue, sentSinceResponse } = handler
+  const common = { severity: 'degraded', context, command: ['clients'] } as const
+  const who = `The ${kind} handler ${clientId} of ${componentName} in context ${context}`
+  const queued = `${queue.waiting} ${PLURALS[kind]} are queued for it`
+  if (STUCK_THRESHOLDS.some(least => sentSinceResponse >= least.messages && silentMs >= least.silentMs))
+    return {
+      ...common,
+      kind: 'handlerStuck',
+      title: `${who} is stuck`,
+      meaning: `It has received ${sentSinceResponse} ${PLURALS[kind]} and has responded to none for ${Math.round(silentMs / 1000)} s. ${queued}. Other handlers are not affected`,
+      remedy:
+        'Check the threads of that instance and what they are waiting for, or restart it. To list the instances, run'
+    }
+  if (queue.waiting === 0 || queue.permits > 0) return undefined
+  return {
+    ...common,
+    kind: 'handlerOverloaded',
+    title: `${who} is overloaded`,
+    meaning: `It has used up its permits, and ${queued}`,
+    remedy: 'Make the handler faster, or add instances. To list the instances, run'
   }
 }

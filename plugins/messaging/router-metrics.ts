@@ -23,8 +23,7 @@ const COMMAND_TERMS = {
   plural: 'commands',
   title: 'Commands',
   legacyQueueMetric: 'axon.ApplicationCommandQueue.size',
-  durationHelp: 'Command latency, from receipt to response',
-  heldHelp: 'Size of the commands in progress'
+  durationHelp: 'Command latency, from receipt to response'
 }
 type Terms = typeof COMMAND_TERMS
 const QUERY_TERMS: Terms = {
@@ -32,8 +31,7 @@ const QUERY_TERMS: Terms = {
   plural: 'queries',
   title: 'Queries',
   legacyQueueMetric: 'axon.ApplicationQueryQueue.size',
-  durationHelp: 'Query latency, from receipt to completion by one handler',
-  heldHelp: 'Size of the queries and subscription queries in progress'
+  durationHelp: 'Query latency, from receipt to completion by one handler'
 }
 
 /** Returns the command metrics under the names that Axon Server has used since 2023.2. `withLegacyNames` adds the older names. */
@@ -123,7 +121,6 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
     'Latency timers evicted because their table was full',
     stats.timers.evicted
   )
-  yield gauge(`myelin.${plural}.held`, terms.heldHelp, router.heldBytes, {}, 'bytes')
 }
 
 function* legacyMetrics(router: MessageRouter, terms: Terms): Iterable<Measurement> {

@@ -4,7 +4,8 @@ import { CommandResponse } from '../../src/wire/generated/command.js'
 import { QueryResponse } from '../../src/wire/generated/query.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
-import { describeSse, formatSse, sseResponse } from './event-stream.js'
+import { describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
+import { jsonChunks } from './json-chunks.js'
 import { encodeCommand, encodeQuery, parseLossless, responseJson } from './message-json.js'
 import { METHODS, singleResponse } from './methods.js'
 import { CommandJson, Payload, QueryJson } from './schemas.js'
@@ -59,7 +60,8 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       async handle(request) {
         const command = encodeCommand(request.body, parseLossless(request.text), clock.now())
         const response = await singleResponse(calls.call(METHODS.dispatch, [command], request))
-        return { type: 'application/json; charset=utf-8', body: responseJson(CommandResponse, response) }
+        const chunks = jsonChunks(responseJson(CommandResponse, response))
+        return { type: 'application/json; charset=utf-8', body: [...chunks].join('') }
       }
     }),
     defineRoute({
@@ -83,5 +85,5 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
 }
 
 async function* responseEvents(responses: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  for await (const response of responses) yield formatSse(responseJson(QueryResponse, response))
+  for await (const response of responses) yield* jsonSse(responseJson(QueryResponse, response))
 }

@@ -1,6 +1,7 @@
 import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
 import { toCallStatus } from '../../src/wire/grpc/index.js'
 import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
+import { jsonChunks } from './json-chunks.js'
 
 /** Idle time before an SSE comment is sent. The first comment flushes the headers; later comments keep proxies from closing the stream. */
 const IDLE_MS = { first: 1000, later: 15_000 }
@@ -30,6 +31,11 @@ export function describeSse(description: string, example: string): ContentDescri
 /** Formats one server-sent event, with `name` as its event type if given. */
 export function formatSse(data: string, name?: string): string {
   return `${name === undefined ? '' : `event:${name}\n`}data:${data.replace(/\r\n?|\n/g, '\ndata:')}\n\n`
+}
+
+/** Yields one server-sent event whose data is `value` as JSON. `fields` are complete lines that precede the data. */
+export function jsonSse(value: unknown, fields = ''): Iterable<string> {
+  return jsonChunks(value, `${fields}data:`, '\n\n')
 }
 
 /** Formats an error as a server-sent event of type `error`. */

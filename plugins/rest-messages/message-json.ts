@@ -45,14 +45,6 @@ export function parseLossless<Body = LosslessMessage>(text: string): Body {
   }
 }
 
-/** Like `JSON.stringify` for plain data, but writes a `bigint` with all of its digits. */
-export function stringifyLossless(value: unknown): string {
-  if (typeof value === 'bigint') return String(value)
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value)
-  if (Array.isArray(value)) return `[${value.map(stringifyLossless)}]`
-  return `{${Object.entries(value).map(([name, member]) => `${JSON.stringify(name)}:${stringifyLossless(member)}`)}}`
-}
-
 /** Clamps to the safe integer range, because clients send `Long.MAX_VALUE` to mean "no limit". */
 export function clampInteger(value: number): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value))
@@ -101,10 +93,10 @@ export function encodeQuery(json: Infer<typeof QueryJson>, exact: LosslessMessag
   return withMetaData(query, META_DATA.message, exact)
 }
 
-/** Converts an encoded `Event` to JSON text. */
-export function eventJson(bytes: Buffer): string {
+/** Converts an encoded `Event` to the input of `jsonChunks`. */
+export function eventJson(bytes: Buffer): object {
   const { event, metaData } = readEventContent(bytes)
-  return stringifyLossless({
+  return {
     messageIdentifier: event.messageIdentifier,
     aggregateIdentifier: event.aggregateIdentifier,
     aggregateSequenceNumber: event.aggregateSequenceNumber,
@@ -112,11 +104,11 @@ export function eventJson(bytes: Buffer): string {
     payload: payloadJson(event.payload),
     timestamp: event.timestamp,
     metaData: Object.fromEntries(metaData(ENTRIES_MAX))
-  })
+  }
 }
 
-/** Converts an encoded `CommandResponse` or `QueryResponse` to JSON text. */
-export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): string {
+/** Converts an encoded `CommandResponse` or `QueryResponse` to the input of `jsonChunks`. */
+export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): object {
   const {
     messageIdentifier,
     requestIdentifier,
@@ -124,7 +116,7 @@ export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): stri
     errorMessage: error,
     payload
   } = decodeMessage(codec, bytes)
-  return stringifyLossless({
+  return {
     messageIdentifier,
     requestIdentifier,
     errorCode,
@@ -134,7 +126,7 @@ export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): stri
         : { location: error.location, message: error.message, details: error.details },
     payload: payloadJson(payload),
     metaData: Object.fromEntries(readTypedMap(bytes, META_DATA.message))
-  })
+  }
 }
 
 function commonFields({ messageIdentifier, timestamp, payload }: MessageJson, nowMs: number) {
@@ -156,9 +148,7 @@ function serializedObject(json: MessageJson['payload']): SerializedObject | unde
 }
 
 function payloadJson(payload: SerializedObject | undefined) {
-  return payload === undefined
-    ? null
-    : { type: payload.type, data: payload.data.toString(), revision: payload.revision }
+  return payload === undefined ? null : { type: payload.type, data: payload.data, revision: payload.revision }
 }
 
 function instruction(key: ProcessingKey, value: string | number): ProcessingInstruction {

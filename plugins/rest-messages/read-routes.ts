@@ -14,7 +14,7 @@ import {
   type RouteRequest,
   scanEvent
 } from '../../src/wire/index.js'
-import { describeSse, formatSse, sseResponse } from './event-stream.js'
+import { describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
 import { clampInteger, eventJson } from './message-json.js'
 import { METHODS, REST_CLIENT } from './methods.js'
 import { EXAMPLE_EVENT } from './schemas.js'
@@ -106,7 +106,7 @@ async function* aggregateEvents(request: EventsRequest, calls: LocalCalls): Asyn
     minToken: 0
   })
   for await (const event of calls.call(METHODS.listAggregateEvents, [message], request))
-    yield formatSse(eventJson(event))
+    yield* jsonSse(eventJson(event))
   if (!request.signal.aborted) yield END
 }
 
@@ -124,7 +124,7 @@ async function* snapshots(
   })
   for await (const snapshot of calls.call(METHODS.listAggregateSnapshots, [message], request)) {
     // The gRPC method treats a `maxSequence` of 0 as no limit.
-    if (scanEvent(snapshot).sequenceNumber <= maxSequence) yield formatSse(eventJson(snapshot))
+    if (scanEvent(snapshot).sequenceNumber <= maxSequence) yield* jsonSse(eventJson(snapshot))
   }
   if (!request.signal.aborted) yield END
 }
@@ -148,7 +148,10 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   try {
     for await (const response of calls.call(METHODS.listEvents, [message], caller)) {
       const fields = new LastFields(response)
-      yield `id:${fields.int64(WithTokenTag.token) + 1}\n${formatSse(eventJson(fields.message(WithTokenTag.event)))}`
+      yield* jsonSse(
+        eventJson(fields.message(WithTokenTag.event)),
+        `id:${fields.int64(WithTokenTag.token) + 1}\n`
+      )
       if (--remaining === 0) return
     }
   } finally {

@@ -12,8 +12,7 @@ import {
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
-import { describeSse, formatSse, formatSseError, sseResponse } from './event-stream.js'
-import { stringifyLossless } from './message-json.js'
+import { describeSse, formatSse, formatSseError, jsonSse, sseResponse } from './event-stream.js'
 import { METHODS } from './methods.js'
 
 /** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
@@ -63,9 +62,10 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     try {
       let isComplete = false
       for await (const response of calls.call(METHODS.queryEvents, [message], { ...request, signal })) {
-        const event = toServerEvent(response)
-        isComplete ||= event === DONE
-        yield event
+        for (const chunk of toServerEvent(response)) {
+          isComplete ||= chunk === DONE
+          yield chunk
+        }
       }
       if (!isComplete && !signal.aborted) yield formatSse(INCOMPLETE, 'error')
     } catch (error) {
@@ -111,16 +111,16 @@ function encodeSearch(parameters: Infer<typeof SearchQuery>): Buffer {
   })
 }
 
-function toServerEvent(response: Buffer): string {
+function toServerEvent(response: Buffer): Iterable<string> {
   const row = readEmbeddedMessage(response, FIELDS.row)
   if (row === undefined) {
     const { data } = decodeMessage(QueryEventsResponse, response)
-    return data?.$case === 'columns' ? formatSse(JSON.stringify(data.value.column), 'metadata') : DONE
+    return data?.$case === 'columns' ? jsonSse(data.value.column, 'event:metadata\n') : [DONE]
   }
   const values = readTypedMap(row, FIELDS.values)
   const content =
     values.size === 0
       ? { deleted: true }
       : { sortValues: readTypedList(row, FIELDS.sort), value: Object.fromEntries(values) }
-  return formatSse(stringifyLossless({ idValues: readTypedList(row, FIELDS.id), ...content }), 'row')
+  return jsonSse({ idValues: readTypedList(row, FIELDS.id), ...content }, 'event:row\n')
 }

@@ -1,8 +1,14 @@
 import { type AddressInfo, isIPv6 } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
-import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
-import { ConnectionLimit, type HttpRoute, maxConnectionsForPort } from '../../src/wire/index.js'
+import { AdmissionControl, counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
+import {
+  ConnectionLimit,
+  ConnectionShares,
+  type HttpRoute,
+  maxConnectionsForPort
+} from '../../src/wire/index.js'
 import { createHttpServer, type HttpServer, type HttpServerOptions } from './http-server.js'
+import type { IncomingRequest } from './incoming-request.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
 export interface HttpListenerOptions extends HttpServerOptions {
@@ -56,7 +62,7 @@ export class HttpListener implements MetricsSource {
       this.#limit?.dropped ?? 0,
       tags
     )
-    if (this.options.guard !== undefined) yield* this.#limitMeters.measurements(tags)
+    yield* this.#limitMeters.measurements(tags)
   }
 
   /** Starts serving `routes`. Rejects if a route is invalid or the port cannot be bound. */
@@ -71,14 +77,18 @@ export class HttpListener implements MetricsSource {
 
   /** Listens on one address. Returns false if this machine does not have the address, unless it is the last candidate. */
   async #listenOn(host: string, routes: readonly HttpRoute[], isLast: boolean): Promise<boolean> {
-    const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters }, routes)
+    const { admission = new AdmissionControl(), connectionsMax, portProperty } = this.options
+    const max = Math.min(connectionsMax, maxConnectionsForPort('http'))
+    const name = portProperty === 'server.port' ? 'HTTP connections' : 'management connections'
+    const slots = admission.slots({ name, max, property: 'server.tomcat.max-connections' })
+    const shares = new ConnectionShares(slots, peer => this.#limit?.trust(peer))
+    const onAuthorized = ({ rights, socket, memory }: IncomingRequest) => {
+      if (rights.isIdentified) shares.claim(socket, memory.owner)
+    }
+    const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters, onAuthorized }, routes)
     // Keep this outside the `try`: an invalid route is not an address error, and would fail on any address or port.
     await app.ready()
-    // Any connection may be evicted, because an HTTP client simply reconnects.
-    this.#limit = new ConnectionLimit(
-      app.server,
-      Math.min(this.options.connectionsMax, maxConnectionsForPort('http'))
-    )
+    this.#limit = new ConnectionLimit(app.server, max)
     this.options.tls?.follow(app.server as unknown as TlsServer)
     try {
       await app.listen({ port: this.options.port, host })

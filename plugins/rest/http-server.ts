@@ -2,6 +2,7 @@
 
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import {
+  AdmissionControl,
   type Clock,
   type Logger,
   reasonOf,
@@ -10,10 +11,12 @@ import {
 } from '../../src/kernel/index.js'
 import {
   ALL_RIGHTS,
+  admit,
   type HttpResponse,
   type HttpRoute,
   NO_RIGHTS,
   OPERATIONS,
+  overloadError,
   type PortTls
 } from '../../src/wire/index.js'
 import { rejectCrossOriginMutation } from './access/cross-origin.js'
@@ -25,6 +28,7 @@ import type { IncomingRequest } from './incoming-request.js'
 import type { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
 import { RequestLimits } from './request-limits.js'
+import { estimateParsedBytes, ownerOfRequest, reserveForRequest } from './request-memory.js'
 import { runRoute } from './run-route.js'
 
 export type HttpServer = FastifyInstance
@@ -38,6 +42,9 @@ export interface HttpServerOptions {
   readonly contextPath: string
   /** The proxies whose X-Forwarded headers are trusted. */
   readonly trustProxy: TrustedProxies
+  readonly admission?: AdmissionControl
+  /** Called for each request that has passed access control. */
+  readonly onAuthorized?: (request: IncomingRequest) => void
   readonly requests?: RequestMeters
   readonly limitMeters?: LimitMeters
   /** Receives a line for every mutating request. */
@@ -102,12 +109,14 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
 }
 
 /** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
-function observeRequests(app: FastifyInstance, { guard, audit, requests }: HttpServerOptions): void {
+function observeRequests(app: FastifyInstance, options: HttpServerOptions): void {
+  const { guard, audit, requests, admission = new AdmissionControl() } = options
   const auditRequest = audit && requestAuditor(audit, guard !== undefined)
-  app.decorateRequest('route').decorateRequest('rights')
-  app.addHook('onRequest', (request, _reply, done) => {
+  app.decorateRequest('route').decorateRequest('rights').decorateRequest('memory')
+  app.addHook('onRequest', (request, reply, done) => {
     const { route } = (request.routeOptions.config ?? {}) as { route?: HttpRoute }
-    Object.assign(request, { route, rights: guard === undefined ? ALL_RIGHTS : NO_RIGHTS })
+    const memory = reserveForRequest(admission.memory, request.socket, reply.raw)
+    Object.assign(request, { route, memory, rights: guard === undefined ? ALL_RIGHTS : NO_RIGHTS })
     done()
   })
   app.addHook('onResponse', (request, { statusCode, elapsedTime }, done) => {
@@ -119,24 +128,34 @@ function observeRequests(app: FastifyInstance, { guard, audit, requests }: HttpS
 
 function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
   const { guard, allowedHosts = [], clock = systemClock, limitMeters } = options
+  const limits = new RequestLimits(clock, limitMeters)
+  limits.limitPipelining(app.server)
   if (guard === undefined) {
     // Without access control, all requests are allowed except those that a cross-origin page sends from a user's browser.
     app.addHook('onRequest', async request => {
       checkHostHeader(request.headers, allowedHosts)
       rejectCrossOriginMutation(incoming(request))
     })
-    return
-  }
-  const limits = new RequestLimits(clock, limitMeters)
-  limits.limitPipelining(app.server)
+  } else authorizeRequests(app, guard, limits)
+  app.addHook('preParsing', (fastifyRequest, _reply, payload, done) => {
+    const request = incoming(fastifyRequest)
+    request.memory.transfer(ownerOfRequest(request))
+    if (!request.memory.fits(0)) return done(overloadError(request.memory))
+    options.onAuthorized?.(request)
+    limits.limitBody(fastifyRequest.raw, request)
+    done(null, payload)
+  })
+  app.addHook('preHandler', async request => {
+    const { memory, body } = incoming(request)
+    if (body) admit(memory, estimateParsedBytes(body))
+  })
+}
+
+function authorizeRequests(app: FastifyInstance, guard: AuthGuard, limits: RequestLimits): void {
   app.addHook('onRequest', ({ socket }, _reply, done) => limits.throttle(socket, done))
   app.addHook('onRequest', async (request, reply) => {
     const challenge = await guard(incoming(request))
     return challenge && send(reply, challenge)
-  })
-  app.addHook('preParsing', (request, _reply, payload, done) => {
-    limits.limitBody(request.raw, incoming(request).rights)
-    done(null, payload)
   })
   app.addHook('preHandler', async request => reauthorizeAfterBody(incoming(request)))
   // Close the connection, or Node would read the rest of an unwanted chunked body, however long it is.
@@ -176,6 +195,9 @@ function send(reply: FastifyReply, { status = 200, headers = {}, json, type, bod
   const content = json === undefined ? body : Buffer.from(JSON.stringify(json))
   const defaultType = json === undefined ? 'text/plain; charset=utf-8' : 'application/json; charset=utf-8'
   if (content !== undefined || type !== undefined) reply.type(type ?? defaultType)
+  // Errors of the router are sent before any hook has run, so the request may have no reservation.
+  const { memory } = incoming(reply.request) as Partial<IncomingRequest>
+  if (typeof content === 'string' || Buffer.isBuffer(content)) memory?.charge(Buffer.byteLength(content))
   return reply.code(status).headers(headers).send(content)
 }
 

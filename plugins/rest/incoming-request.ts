@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Reservation } from '../../src/kernel/index.js'
 import { BadRequest, type CallRights, type HttpRequest, type HttpRoute } from '../../src/wire/index.js'
 
 /** A request before it reaches its route's handler. The guard, the audit log and validation all use this form. */
@@ -16,6 +17,7 @@ export interface IncomingRequest {
   readonly body: string | undefined
   readonly ip: string
   readonly socket: Socket
+  readonly memory: Reservation
   /** Undefined if no route matches. */
   readonly route: HttpRoute | undefined
   /** The caller's rights. If access control is off, the caller has all rights. Otherwise it has none until it is authenticated. */

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
 import { Administration } from '../../src/cluster/index.js'
 import {
+  Admission,
   Clock,
   ConfigurationReport,
   DashboardAddress,
@@ -52,7 +53,16 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   provides: [DashboardAddress, HttpEndpoint],
-  requires: [Administration, MessagingToken, Clock, KernelInfo, Logger, LoggerControl, ConfigurationReport],
+  requires: [
+    Admission,
+    Administration,
+    MessagingToken,
+    Clock,
+    KernelInfo,
+    Logger,
+    LoggerControl,
+    ConfigurationReport
+  ],
   optional: [Tls, AccessGate, BrowserPages],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
   register: ({ services }) => {
@@ -85,6 +95,7 @@ export default definePlugin({
       version: productVersion(services, settings),
       trustProxy,
       connectionsMax,
+      admission: services.get(Admission),
       requests,
       audit,
       log: log.child({ logger: 'io.axoniq.axonserver.rest' })

@@ -7,6 +7,7 @@ import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from
 import { checkPermission, contextsToCheck } from './access/guard.js'
 import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
 import { validateRequest } from './openapi/validate-request.js'
+import { chargedStream } from './request-memory.js'
 
 const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
 
@@ -37,7 +38,7 @@ export async function runRoute(
   if (response.json !== undefined || body === undefined || typeof body === 'string' || Buffer.isBuffer(body))
     return result
 
-  const stream = body instanceof Readable ? body : Readable.from(body, { highWaterMark: 1 })
+  const stream = body instanceof Readable ? body : chargedStream(body, raw, request.memory)
   raw.once('close', () => stream.destroy())
   stream.on('error', error => {
     if (raw.headersSent && !signal.aborted)
@@ -75,7 +76,7 @@ async function callHandler(request: IncomingRequest, input: RouteInput, signal: 
 }
 
 function toHttpRequest(request: IncomingRequest, signal: AbortSignal): HttpRequest {
-  const { url, protocol, host, params, headers, rights } = request
+  const { url, protocol, host, params, headers, rights, memory } = request
   return {
     url,
     protocol,
@@ -85,6 +86,7 @@ function toHttpRequest(request: IncomingRequest, signal: AbortSignal): HttpReque
     headers,
     context: requestedContextName(request),
     rights,
+    memory,
     from: request.ip,
     signal,
     text: request.body ?? '',

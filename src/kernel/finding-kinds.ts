@@ -120,6 +120,22 @@ export const PROBLEM_KINDS = {
       "A health component, such as a plugin's, reports a problem that has no kind of its own, or its check fails or hangs. Critical if the component is DOWN.",
     remedy: "See the details at `/actuator/health/COMPONENT` on that node, and the node's log."
   },
+  handlerStuck: {
+    meaning:
+      'A command or query handler has responded to none of its last 100 messages for 5 s, or to none of its last 10 for a minute.',
+    remedy:
+      'Check the threads of the instance that the finding names, or restart it. Until then, it holds only its own share of memory.'
+  },
+  handlerOverloaded: {
+    meaning: 'A command or query handler has used up its permits, and messages are queued for it.',
+    remedy: 'Make the handler faster, or add instances.'
+  },
+  limitReached: {
+    meaning:
+      'In the last 30 s, a node has refused or ended calls in a context that had used up its share of memory or of another resource.',
+    remedy:
+      'Fix the client that the finding names, or raise the limit. See [Shared resources](limits.md#shared-resources).'
+  },
   diskSpaceLow: {
     meaning: 'A volume of a node has less free space than `management.health.diskspace.threshold`.',
     remedy: 'Free up space, or enlarge the volume, before the node rejects writes.'

@@ -10,6 +10,12 @@ export {
   parseBindAddress,
   stripIpv6Brackets
 } from './address.js'
+export type { Owner } from './admission/account.js'
+export { Admission, AdmissionControl, NO_CONTEXT, unlimitedReservation } from './admission/admission.js'
+export type { Loan } from './admission/loan.js'
+export { UNAUTHENTICATED } from './admission/policy.js'
+export type { Reservation } from './admission/reservation.js'
+export type { SharedResource } from './admission/shared-resource.js'
 export { BackgroundTask } from './async/background-task.js'
 export { batched, coalesced } from './async/batching.js'
 export { DelayedTask } from './async/delayed-task.js'

@@ -1,9 +1,11 @@
+import { Admission, AdmissionControl, readAdmissionOptions } from './admission/admission.js'
 import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
 import { ConfigurationReport } from './config/effective.js'
 import { type ProcessEnvironment, readFinalConfiguration, readInitialConfiguration } from './configure.js'
 import { Container } from './container.js'
 import { createProcessFatal, Fatal } from './fatal.js'
+import { HealthCheck } from './health.js'
 import { KernelError } from './kernel-error.js'
 import { KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
@@ -12,6 +14,7 @@ import { registerPlugins } from './lifecycle/register-plugins.js'
 import { type PluginSelection, selectPlugins } from './loader/select-plugins.js'
 import { Logger } from './logger.js'
 import { createLogger, LoggerControl, type LogStream } from './logging/index.js'
+import { MetricsSource } from './observability.js'
 import type { Plugin, Services } from './plugin.js'
 import { PROTOCOL_VERSION, readProduct } from './product.js'
 import { Settings } from './settings.js'
@@ -175,6 +178,13 @@ export class Kernel {
     this.#container.bind(Clock, () => clock)
     this.#container.bind(Fatal, () => this.options.fatal ?? createProcessFatal(this.logging.logger))
     this.#container.bind(KernelInfo, () => info)
+    const log = this.logging.logger.child({ logger: 'io.axoniq.axonserver.admission' })
+    this.#container.bind(
+      Admission,
+      () => new AdmissionControl({ ...readAdmissionOptions(this.settings), clock, log })
+    )
+    this.#container.add(MetricsSource, services => services.get(Admission))
+    this.#container.add(HealthCheck, services => services.get(Admission))
     for (const { token, instance } of this.options.services ?? []) this.#container.bind(token, () => instance)
   }
 

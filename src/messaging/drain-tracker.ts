@@ -1,7 +1,7 @@
 import type { MetaDataText } from '../wire/index.js'
-import type { DrainPolicy } from './admission.js'
 import type { CommandRouter } from './command/command-router.js'
 import type { QueryRouter } from './query/query-router.js'
+import type { DrainPolicy } from './shutdown-gate.js'
 
 /** Metadata keys in which Axon Framework records a message's origin: the id of its direct cause, or of the first message in the chain. */
 const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']

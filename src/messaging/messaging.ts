@@ -1,7 +1,13 @@
-import { type Clock, type Logger, type Timer, token } from '../kernel/index.js'
+import {
+  AdmissionControl,
+  type Clock,
+  type Logger,
+  type SharedResource,
+  type Timer,
+  token
+} from '../kernel/index.js'
 import type { NodeCalls } from '../peers/index.js'
 import { ClusterActivity } from './activity/cluster-activity.js'
-import { AdmissionControl } from './admission.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
 import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
@@ -23,6 +29,7 @@ import { ProcessorBalancer } from './processor/processor-balancer.js'
 import { ProcessorReports } from './processor/processor-reports.js'
 import { QueryRouter } from './query/query-router.js'
 import type { QueryOptions } from './query/query-router-state.js'
+import { ShutdownGate } from './shutdown-gate.js'
 
 /** The name and addresses of this node. Port numbers may not be known until the listeners have started. */
 export interface MessagingNode {
@@ -50,6 +57,8 @@ export interface MessagingDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** The memory that messages in progress are charged to. */
+  readonly memory?: SharedResource
   readonly node: MessagingNode
   /** The peer transport. Absent on a standalone node. */
   readonly calls?: NodeCalls | undefined
@@ -60,7 +69,7 @@ export class Messaging {
   readonly node: MessagingNode
   /** Tracks which nodes serve the clients of each context. */
   readonly served: ServedContexts
-  readonly admission: AdmissionControl
+  readonly admission: ShutdownGate
   readonly clients: ClientRegistry
   readonly topology = new TopologyPublisher()
   readonly commands: CommandRouter
@@ -82,13 +91,13 @@ export class Messaging {
     options: MessagingOptions,
     private readonly deps: MessagingDeps
   ) {
-    const { clock, log, randomId, node } = deps
+    const { clock, log, randomId, node, memory = new AdmissionControl().memory } = deps
     this.node = node
     this.served = new ServedContexts(node.name)
-    this.admission = new AdmissionControl(this.served)
+    this.admission = new ShutdownGate(this.served)
     this.clients = new ClientRegistry(randomId, clock)
     const { served, admission, clients, topology } = this
-    const routerDeps = { clock, log, randomId, clients, handlers: topology, admission }
+    const routerDeps = { clock, log, randomId, clients, handlers: topology, admission, memory }
     this.commands = new CommandRouter(options.commands, routerDeps)
     this.queries = new QueryRouter(options.queries, routerDeps)
     this.topology.addDirectory(this.commands)

@@ -1,4 +1,4 @@
-import { token } from '../kernel/index.js'
+import { type Reservation, token } from '../kernel/index.js'
 import type { ServerError } from '../wire/index.js'
 
 /** The address at which a node accepts peer connections. */
@@ -24,6 +24,8 @@ export interface NodeCallRequest {
   readonly lane?: 'messages' | 'data'
   /** The client on whose behalf this node is calling, as returned by `encodeCaller`. */
   readonly caller?: string
+  /** The client's memory. If set, the call's buffered messages are charged to it, instead of counting towards the connection's limits. */
+  readonly memory?: Reservation
 }
 
 /** A call to another node: the client-side counterpart of `StreamCall`. */

@@ -1,4 +1,4 @@
-import { token } from '../kernel/index.js'
+import { type Reservation, type SharedResource, token } from '../kernel/index.js'
 import { type ContextGate, contextRefusal, type GrpcMethod } from '../wire/grpc/index.js'
 import {
   type AccessGate,
@@ -6,6 +6,7 @@ import {
   type CallRights,
   forwardedRights,
   GrpcStatus,
+  ownerOf,
   ServerError
 } from '../wire/index.js'
 
@@ -22,7 +23,12 @@ export const NodeService = token<NodeService>('peers/NodeService@1')
 
 /** Exposes the client-facing methods to peers, so that peers can forward client calls. The gRPC plugin registers the methods when ready. */
 export interface ClientMethods {
-  serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void
+  serve(
+    methods: readonly GrpcMethod[],
+    gate?: ContextGate,
+    access?: AccessGate,
+    memory?: SharedResource
+  ): void
 }
 
 export const ClientMethods = token<ClientMethods>('peers/ClientMethods@1')
@@ -36,6 +42,7 @@ export class ServedMethods implements ClientMethods {
   #forClients: MethodTable | undefined
   #access: AccessGate | undefined
   #gate: ContextGate | undefined
+  #memory: SharedResource | undefined
 
   constructor(private readonly node: string) {}
 
@@ -45,7 +52,13 @@ export class ServedMethods implements ClientMethods {
     this.#forNodes = undefined
   }
 
-  serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void {
+  serve(
+    methods: readonly GrpcMethod[],
+    gate?: ContextGate,
+    access?: AccessGate,
+    memory?: SharedResource
+  ): void {
+    this.#memory = memory
     this.#forClients = indexByPath(methods)
     this.#gate = gate
     this.#access = access
@@ -66,6 +79,17 @@ export class ServedMethods implements ClientMethods {
     const { path, anyContext, operation = 'AUTHENTICATED' } = method
     if (caller === undefined && this.#forNodes?.has(path)) return ALL_RIGHTS
     return forwardedRights(caller, { operation, context: anyContext ? undefined : context }, this.#access)
+  }
+
+  /** Opens the reservation of a call that `node` has forwarded for a client. Returns undefined for a call that `node` makes for itself. */
+  reserveFor(
+    { path, anyContext }: GrpcMethod,
+    context: string,
+    readRights: () => CallRights,
+    node: string
+  ): Reservation | undefined {
+    if (this.#forNodes?.has(path)) return undefined
+    return this.#memory?.reserve(ownerOf(anyContext ? undefined : context, readRights(), `node ${node}`))
   }
 
   #missing(path: string): ServerError {

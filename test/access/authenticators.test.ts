@@ -3,7 +3,7 @@ import t from 'tap'
 import type { AuthenticationRequest, Authenticator, Principal } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
 import { unaryMethod } from '../../src/wire/grpc/index.js'
-import { MessageDeframer, ReassemblyBudget } from '../../src/wire/http2/index.js'
+import { MessageDeframer } from '../../src/wire/http2/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import {
   activeCalls,
@@ -15,6 +15,7 @@ import {
   serve
 } from '../plugins/grpc/fixture.js'
 import { accessControl } from '../support/access-control.js'
+import { MIB, smallAdmission, testOwner } from '../support/admission.js'
 
 const GUEST: Principal = { name: 'guest', roles: ['READ_EVENTS@default'] }
 const never = () => new Promise<never>(() => {})
@@ -193,12 +194,12 @@ for (const transport of ['own', 'grpc-js'] as const) {
 }
 
 t.test('limits the bytes buffered for calls that are waiting for an authenticator', async t => {
-  const reassembly = new ReassemblyBudget(100)
+  const memory = smallAdmission().memory.reserve(testOwner())
   const faults: Error[] = []
   const sink = { onMessage() {}, onComplete() {}, onError: (fault: Error) => void faults.push(fault) }
-  const deframer = new MessageDeframer(sink, { messageBytesMax: 1000, reassembly }, 'identity')
+  const deframer = new MessageDeframer(sink, { messageBytesMax: MIB }, 'identity', memory)
   deframer.pause(true)
-  deframer.push(Buffer.alloc(101), 0, 101)
+  deframer.push(Buffer.alloc(MIB), 0, MIB)
   t.match(faults, [{ message: /has reached its limit/ }])
-  t.equal(reassembly.bytes, 0)
+  t.equal(memory.amount, 0)
 })

@@ -1,6 +1,5 @@
 import t from 'tap'
 import { eventService } from '../../plugins/eventstore/event-service.js'
-import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
 import { CallForwarder } from '../../src/peers/index.js'
 import {
   EventWithToken,
@@ -8,7 +7,7 @@ import {
   GetEventsRequest,
   TrackingToken
 } from '../../src/wire/generated/event.js'
-import { type GrpcMethod, MemoryQuota } from '../../src/wire/grpc/index.js'
+import type { GrpcMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { Caller } from '../peers/caller.js'
@@ -29,10 +28,8 @@ class EventPort {
   ) {
     const { router } = node.cluster
     const service = eventService(node.eventStore, {
-      readLimits: new ReadLimits(),
       clock: virtualTime,
       stallTimeoutMs: 30_000,
-      budget: new MemoryQuota(1024 * 1024),
       limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
       messageBytesMax: 1024 * 1024
     })

@@ -103,7 +103,7 @@ function slowReader(siege: Siege, respondsToPings: boolean): RawConnection {
 }
 
 t.test('unfinished transactions share a memory limit', async t => {
-  const [streams, eventsOfStream] = [60, 120]
+  const [streams, eventsOfStream] = [70, 120]
   const siege = await Siege.start(t)
   const before = siege.residentBytes
   const event = grpcMessage(testEvent('never', 0, 60_000))
@@ -116,16 +116,16 @@ t.test('unfinished transactions share a memory limit', async t => {
     event,
     eventsOfStream
   )
-  const heldBytes = await siege.watch.metric('myelin_event_receiving_bytes')
+  const heldBytes = await siege.watch.metric('myelin_admission_memory_bytes')
   t.comment(
     `${streams} appenders sent ${mebibytes(streams * eventsOfStream * event.length)}, ${mebibytes(heldBytes)} buffered, ` +
       `${ended} were rejected, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
   t.ok(ended > 0, 'transactions over the limit are rejected')
-  t.ok(heldBytes <= 256 * mebibyte, 'the buffered events stay within the limit')
+  t.ok(heldBytes <= (0.75 + 1 / 16) * 512 * mebibyte, 'the buffered events stay within the limit')
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
   for (const connection of connections) connection.close()
-  await siege.assertRecovered(['myelin_event_receiving_bytes'])
+  await siege.assertRecovered()
 })
 
 t.test('unfinished messages share a memory limit', async t => {

@@ -9,6 +9,7 @@ import { silentLogger } from '../../src/kernel/index.js'
 import { encodeLiteralFields } from '../../src/wire/http2/hpack/encoder-table.js'
 import { wrapMessage } from '../../src/wire/index.js'
 import { connect, exchange, frame, request } from '../plugins/grpc/fixture.js'
+import { MIB } from '../support/admission.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { frame as http2Frame, preface } from './support/raw-connection.js'
@@ -26,6 +27,7 @@ const server = await ServerProcess.start({
     'axoniq.axonserver.accesscontrol.enabled': 'true',
     'axoniq.axonserver.accesscontrol.token': TOKEN,
     'axoniq.axonserver.accesscontrol.admin-token': ADMINISTRATOR['axoniq-access-token'],
+    'myelin.admission.memory-max': '64MB',
     'axoniq.axonserver.keep-alive-time': '0'
   }
 })
@@ -104,14 +106,14 @@ t.test('a flood of calls without a token is throttled', async t => {
   t.equal(await client.lastToken(), 19)
 })
 
-t.test('a stalled reader keeps only a few large events in memory', async t => {
+t.test('a stalled reader uses only its share of memory', async t => {
   const sizes = [600_000, 10, 300_000, 300_000, 3_000_000, 10, 3_000_000]
   for (const [sequence, bytes] of sizes.entries()) await client.append('large', sequence, 1, bytes)
   const [path, readRequest] = [`${EVENTS}/ListAggregateEvents`, wrapMessage(1, Buffer.from('large'))]
   const stalled = connect(t, server.grpcPort)
   for (let i = 0; i < 300; i++) request(stalled, path, APPLICATION).end(frame(readRequest))
-  await assertMetric(t, 'myelin.event.reads.waiting', count => count === 292)
-  await assertMetric(t, 'grpc.server.calls.memory', bytes => bytes < 8_000_000)
+  await assertMetric(t, 'myelin.admission.waiting', count => count > 200)
+  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 25 * MIB && bytes < 33 * MIB)
   const { messages } = await exchange(connect(t, server.grpcPort), path, [readRequest], APPLICATION)
   t.same(
     messages.map(({ length }) => Math.floor(length / 1000)),
@@ -119,7 +121,7 @@ t.test('a stalled reader keeps only a few large events in memory', async t => {
     'another reader gets all the events'
   )
   stalled.destroy()
-  await assertMetric(t, 'myelin.event.reads.waiting', count => count === 0)
+  await assertMetric(t, 'myelin.admission.waiting', count => count === 0)
 })
 
 t.test('registrations on a stream count against the memory budget until the stream ends', async t => {
@@ -131,11 +133,9 @@ t.test('registrations on a stream count against the memory budget until the stre
       frame(wrapMessage(1, named))
     )
   request(session, `${EVENTS}/ListEvents`, APPLICATION).write(frame(wrapMessage(6, named)))
-  await assertMetric(t, 'grpc.server.calls.memory', bytes => bytes > 2_000_000)
-  await assertMetric(t, 'myelin.event.blacklists', bytes => bytes > 100_000)
+  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 2_100_000)
   session.destroy()
-  await assertMetric(t, 'grpc.server.calls.memory', bytes => bytes === 0)
-  await assertMetric(t, 'myelin.event.blacklists', bytes => bytes === 0)
+  await assertMetric(t, 'myelin.admission.memory', bytes => bytes < 50_000)
 })
 
 t.test('an unauthenticated client can neither send a large body nor pipeline many requests', async t => {

@@ -102,7 +102,6 @@ async function assertReleased(t: Test, watch: ServerMonitor): Promise<void> {
   t.comment(`everything was released after ${Date.now() - startMs} ms`)
   for (const gauge of [
     'myelin_event_trackers',
-    'myelin_event_receiving_bytes',
     'myelin_event_appends_pending',
     'axon_commands_active',
     'axon_queries_active',
@@ -111,5 +110,9 @@ async function assertReleased(t: Test, watch: ServerMonitor): Promise<void> {
     'myelin_instructions_awaited'
   ])
     t.equal(await watch.settled(gauge, 0), 0, `${gauge} is 0`)
+  t.ok(
+    (await watch.settled('myelin_admission_memory_bytes', 100_000)) <= 100_000,
+    'no memory is still charged'
+  )
   await pause(500)
 }

@@ -1,6 +1,12 @@
 import { messagingOptions } from '../../plugins/messaging/options.js'
 import { createSettings } from '../../src/kernel/config/configuration.js'
-import { type Logger, ManualClock, silentLogger } from '../../src/kernel/index.js'
+import {
+  AdmissionControl,
+  type Logger,
+  ManualClock,
+  silentLogger,
+  unlimitedReservation
+} from '../../src/kernel/index.js'
 import {
   Messaging,
   type MessagingNode,
@@ -15,6 +21,7 @@ import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 
 /** The client side of a stream. Records all messages that it receives. */
 export class FakeStream implements OutboundStream {
+  memory = unlimitedReservation()
   readonly written: Buffer[] = []
   /** Number of messages at which writes start to signal backpressure. */
   flowingMax = Number.POSITIVE_INFINITY
@@ -62,7 +69,6 @@ export const defaultOptions: MessagingOptions = {
     timeoutMs: 300_000,
     scanIntervalMs: 5000,
     inProgressMax: 25_000,
-    heldBytesMax: 256 * 1024 * 1024,
     inProgressPerContextMax: Number.POSITIVE_INFINITY,
     waitingMax: 10_000
   },
@@ -105,12 +111,13 @@ export const withPeer: ServingNodesProvider = {
 export function messagingWith(
   changes: Partial<MessagingOptions> = {},
   node: MessagingNode = testNode,
-  log: Logger = silentLogger
+  log: Logger = silentLogger,
+  { memory } = new AdmissionControl()
 ) {
   const clock = new ManualClock()
   let ids = 0
   const randomId = () => `id-${++ids}`
-  const messaging = new Messaging({ ...defaultOptions, ...changes }, { clock, log, randomId, node })
+  const messaging = new Messaging({ ...defaultOptions, ...changes }, { clock, log, randomId, node, memory })
   return { messaging, clock }
 }
 

@@ -1,3 +1,4 @@
+import { unlimitedReservation } from '../../src/kernel/index.js'
 import type { CallMetadata, StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, ServerError } from '../../src/wire/index.js'
 
@@ -6,6 +7,7 @@ export class Caller implements StreamCall, UnaryCall {
   readonly context = 'default'
   readonly metadata: CallMetadata = { get: () => undefined }
   peer = 'client'
+  memory = unlimitedReservation()
   readonly messages: Buffer[] = []
   cancelled = false
   isPaused = false

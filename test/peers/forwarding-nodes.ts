@@ -9,6 +9,7 @@ import type {
   StreamMethod
 } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
+import { MIB, smallAdmission, testOwner } from '../support/admission.js'
 import { type LinkedNodes, linkNodes } from '../support/linked-nodes.js'
 import { Caller } from './caller.js'
 
@@ -62,6 +63,8 @@ export class StoreNode {
   /** Number of appends that the service saw cancelled. */
   droppedAppends = 0
   readonly streams: TrackedStream[] = []
+  /** The memory of this node's clients. */
+  readonly memory = smallAdmission(16 * MIB).memory
   readonly #placed: readonly GrpcMethod[]
 
   constructor(
@@ -83,9 +86,11 @@ export class StoreNode {
   }
 
   /** Opens a stream as a client of this node. */
-  open(path: string): Caller {
+  open(path: string, client = 'client'): Caller {
     const method = this.#placed.find(one => one.path === path) as StreamMethod
-    return new Caller(path, call => method.open(call))
+    return new Caller(path, call =>
+      method.open(Object.assign(call, { memory: this.memory.reserve(testOwner(client)) }))
+    )
   }
 
   /** Sends a complete append as a client of this node. */
@@ -99,6 +104,7 @@ export class StoreNode {
   read(): Caller {
     const method = this.#placed.find(({ path }) => path === READ)!
     const caller = new Caller(READ)
+    caller.memory = this.memory.reserve(testOwner())
     if (method.kind === 'unary') method.handle(Buffer.from('?'), caller)
     return caller
   }

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { UnaryCall } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
+import { MIB, testOwner } from '../support/admission.js'
 import { APPEND, LIST, READ, type StoreNode, StoreNodes, TRACK, WAIT_MS } from './forwarding-nodes.js'
 
 const MiB = 1024 * 1024
@@ -11,7 +12,7 @@ t.test('an append through any node is stored once, by the leader', async t => {
     const caller = node.append(`${node.name}1`, `${node.name}2`)
     await nodes.settle()
     t.match(caller, { outcome: 'OK', received: ['stored by a'] })
-    t.equal(node.metric('kept'), 0)
+    t.equal(node.memory.used, 0)
   }
   t.same(nodes.stored, ['a1 a2', 'b1 b2', 'c1 c2'])
   t.equal(nodes.a.metric('calls'), 0, 'the leader calls no other node')
@@ -23,9 +24,9 @@ t.test('forwards an append to the leader only after the client has half-closed',
   caller.send('1')
   await nodes.settle()
   t.equal(nodes.b.metric('calls'), 0)
-  t.ok(nodes.b.metric('kept') > 0)
+  t.ok(nodes.b.memory.used > 0)
   caller.cancel()
-  t.equal(nodes.b.metric('kept'), 0)
+  t.equal(nodes.b.memory.used, 0)
 })
 
 t.test('an append is stored once, no matter at which point the leader changes', async t => {
@@ -78,7 +79,7 @@ t.test('an append waits for a leader to be elected, and is rejected after a time
     t.match(late.error, { message: /has no leader/ })
     t.same(nodes.stored, ['1'])
     t.equal(nodes[name].metric('waiting'), 0)
-    t.equal(nodes[name].metric('kept'), 0)
+    t.equal(nodes[name].memory.used, 0)
   }
 })
 
@@ -169,25 +170,24 @@ t.test("the client's node rejects an invalid append immediately", async t => {
   for (let i = 0; i < 6; i++) caller.send('event')
   t.equal(caller.outcome, 'AXONIQ-2002')
   t.equal(nodes.b.metric('calls'), 0)
-  t.equal(nodes.b.metric('kept'), 0)
+  t.equal(nodes.b.memory.used, 0)
 })
 
-t.test('limits the size of the retry buffer', async t => {
-  const nodes = new StoreNodes({ retryBufferBytesMax: 2000 })
+t.test('charges the client for requests that are retained for a retry', async t => {
+  const nodes = new StoreNodes()
   nodes.elect(undefined)
-  const [first, second] = [nodes.b.append('x'.repeat(1500)), nodes.b.append('y'.repeat(1500))]
+  const [first, second] = [nodes.b.append('x'.repeat(5 * MIB)), nodes.b.append('y'.repeat(5 * MIB))]
   t.equal(second.outcome, 'AXONIQ-1900')
   nodes.elect(nodes.a)
   await nodes.settle()
   t.equal(first.outcome, 'OK')
-  t.equal(nodes.b.metric('kept'), 0)
+  t.equal(nodes.b.memory.used, 0)
 })
 
 t.test('an unfinished append of one client does not block the appends of others', async t => {
-  const nodes = new StoreNodes({ retryBufferBytesMax: 20_000 })
-  nodes.b.open(APPEND).send('x'.repeat(30_000))
-  const other = nodes.b.open(APPEND)
-  other.peer = 'another client'
+  const nodes = new StoreNodes()
+  nodes.b.open(APPEND).send('x'.repeat(8 * MIB - 128))
+  const other = nodes.b.open(APPEND, 'another client')
   other.send('y')
   other.halfClose()
   await nodes.settle()
@@ -195,14 +195,17 @@ t.test('an unfinished append of one client does not block the appends of others'
 })
 
 t.test('limits the bytes of reads that are waiting for a node', async t => {
-  const nodes = new StoreNodes({ retryBufferBytesMax: 200 })
+  const nodes = new StoreNodes()
+  const held = nodes.c.memory.reserve(testOwner())
+  held.charge(8 * MIB - 200)
   nodes.c.routes.learn({ store: undefined })
   const [first, second] = [nodes.c.read(), nodes.c.read()]
   t.equal(second.outcome, 'AXONIQ-1900')
+  held.close()
   nodes.c.routes.learn({ store: 'b' })
   await nodes.settle()
   t.same(first.received, ['read from b'])
-  t.equal(nodes.c.metric('kept'), 0)
+  t.equal(nodes.c.memory.used, 0)
 })
 
 t.test('a caller that cancels during its append receives nothing more', async t => {
@@ -211,14 +214,14 @@ t.test('a caller that cancels during its append receives nothing more', async t 
   caller.cancel()
   await nodes.settle()
   t.same(caller.received, [])
-  t.equal(nodes.b.metric('kept'), 0)
+  t.equal(nodes.b.memory.used, 0)
   const refused = nodes.a.open(APPEND)
   nodes.a.onAppend = () => refused.cancel()
   nodes.a.isLeader = false
   refused.send('2')
   refused.halfClose()
   await nodes.advance(WAIT_MS)
-  t.equal(nodes.a.metric('kept'), 0, 'even if its own node has rejected the append in the meantime')
+  t.equal(nodes.a.memory.used, 0, 'even if its own node has rejected the append in the meantime')
 })
 
 t.test('serves a read locally if the node stores the context, and otherwise forwards it', async t => {

@@ -99,5 +99,5 @@ t.test('a forwarded call that ends without a response fails and releases its ret
   caller.halfClose()
   await nodes.settle()
   t.match(caller.error, { code: 'AXONIQ-0001', message: /ended without a response/ })
-  t.equal(nodes.b.metric('kept'), 0)
+  t.equal(nodes.b.memory.used, 0)
 })

@@ -1,10 +1,10 @@
 import { dcbService } from '../../plugins/eventstore/dcb/index.js'
-import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
 import type { EventServiceOptions } from '../../plugins/eventstore/service-options.js'
 import type { EventStore } from '../../src/eventstore/index.js'
-import { systemClock } from '../../src/kernel/index.js'
-import { type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
+import { AdmissionControl, systemClock } from '../../src/kernel/index.js'
+import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { Caller } from '../peers/caller.js'
+import { testOwner } from './admission.js'
 import { until } from './cluster-processes.js'
 
 export function dcbServiceOf(
@@ -14,8 +14,6 @@ export function dcbServiceOf(
   return dcbService(eventStore, {
     clock: systemClock,
     stallTimeoutMs: 30_000,
-    budget: new MemoryQuota(1024 * 1024),
-    readLimits: new ReadLimits(),
     limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
     messageBytesMax: 1024 * 1024,
     ...options
@@ -24,16 +22,21 @@ export function dcbServiceOf(
 
 /** Calls the methods of a service directly, without a network. A method is identified by the suffix of its path. */
 export class DcbPort {
-  constructor(private readonly service: GrpcService) {}
+  constructor(
+    private readonly service: GrpcService,
+    /** The memory of the calls, which all belong to one client. */
+    readonly memory = new AdmissionControl().memory
+  ) {}
 
   /** Sends the messages and half-closes the call. As in the server, an error thrown by the service fails the call. */
   open(name: string, ...messages: Buffer[]): Caller {
     const method = this.service.methods.find(({ path }) => path.endsWith(name))!
-    let caller = new Caller(method.path)
+    const memory = this.memory.reserve(testOwner())
+    let caller = Object.assign(new Caller(method.path), { memory })
     try {
       if (method.kind === 'unary') method.handle(messages[0]!, caller)
       else {
-        caller = new Caller(method.path, method.open)
+        caller = new Caller(method.path, call => method.open(Object.assign(call, { memory })))
         for (const message of messages) caller.send(message)
         caller.halfClose()
       }
@@ -49,6 +52,7 @@ export class DcbPort {
     const caller = this.open(name, ...messages)
     await new Promise(resolve => setImmediate(resolve))
     await until(`${name} completes`, async () => caller.isOver)
+    caller.memory.close()
     if (caller.error !== undefined) throw caller.error
     return caller.messages
   }

@@ -39,10 +39,15 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
     )
   const changeMethod = (name: string, change: (request: Buffer, call: ServerCall) => Promise<void>) =>
-    leaderMethod(`${SERVICE}/${name}`, 'CHANGE_TAGS', async (request, call) => {
-      await change(request, call)
-      return EMPTY
-    })
+    leaderMethod(
+      `${SERVICE}/${name}`,
+      'CHANGE_TAGS',
+      async (request, call) => {
+        await change(request, call)
+        return EMPTY
+      },
+      options.messageBytesMax
+    )
   return [
     {
       path: `${SERVICE}/Append`,
@@ -54,8 +59,7 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
         const head = eventStore.knownHead(call.context)
         return { mark: () => encodeRetryMarker(head), isVerdict: isConflict }
       },
-      open: call =>
-        new TransactionCall(call, new TaggedTransaction(store(call), call, options), options.budget)
+      open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
     sourceMethod(`${SERVICE}/Source`, source),
     sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, sourceFromSnapshot),
@@ -78,8 +82,12 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
     ),
     changeMethod('AddTags', (request, call) => dcb(call).tags.add(request, options.messageBytesMax)),
     changeMethod('RemoveTags', (request, call) => dcb(call).tags.remove(request)),
-    replicaMethod(`${SERVICE}/GetTags`, 'GET_TAGS', async (request, call) =>
-      Buffer.concat((await dcb(call).tags.get(request)).map(tag => wrapMessage(TAG_FIELD, tag)))
+    replicaMethod(
+      `${SERVICE}/GetTags`,
+      'GET_TAGS',
+      async (request, call) =>
+        Buffer.concat((await dcb(call).tags.get(request)).map(tag => wrapMessage(TAG_FIELD, tag))),
+      options.messageBytesMax
     )
   ]
 }

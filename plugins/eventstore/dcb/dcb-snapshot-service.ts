@@ -17,7 +17,6 @@ const EMPTY: Buffer = Buffer.alloc(0)
 /** Returns the gRPC methods of the DcbSnapshotStore service. */
 export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
-  const reading = { ...options, heldBytes: (request: Buffer) => request.length }
   return [
     leaderMethod(`${SERVICE}/Add`, 'APPEND_SNAPSHOT', async (request, call) => {
       const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
@@ -34,10 +33,15 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       await store(call).feature(keyedSnapshotFeature).delete(key, to)
       return EMPTY
     }),
-    flowControlledMethod(`${SERVICE}/List`, 'LIST_SNAPSHOTS', reading, (request, call) =>
+    flowControlledMethod(`${SERVICE}/List`, 'LIST_SNAPSHOTS', options, (request, call) =>
       store(call).stats.snapshotReads.measureStream(list(store(call), request))
     ),
-    replicaMethod(`${SERVICE}/GetLast`, 'LIST_SNAPSHOTS', (request, call) => last(store(call), request))
+    replicaMethod(
+      `${SERVICE}/GetLast`,
+      'LIST_SNAPSHOTS',
+      (request, call) => last(store(call), request),
+      options.messageBytesMax
+    )
   ]
 }
 

@@ -2,24 +2,22 @@ import { type Consumer, type ContextStore, streamFeature } from '../../../src/ev
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { requestDecoder, ServerError } from '../../../src/wire/index.js'
-import { EventStreamWriter } from '../event-stream-writer.js'
-import type { ReadLimits } from '../read-limits.js'
+import { StreamMemory } from '../stream-memory.js'
 
 const decodeStreamRequest = requestDecoder('streams.StreamRequest', StreamRequest)
 
 /** Serves PersistentStreamService.OpenStream. The first request joins a stream, and later requests refer to leased segments. */
 export class OpenStreamCall implements StreamListener {
-  readonly #writer: EventStreamWriter
+  readonly #memory: StreamMemory
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
   #isClosed = false
 
   constructor(
     private readonly call: StreamCall,
-    private readonly store: ContextStore,
-    limits: ReadLimits
+    private readonly store: ContextStore
   ) {
-    this.#writer = new EventStreamWriter(call, limits.streamedEvents, () => this.#consumer?.resume())
+    this.#memory = new StreamMemory(call, () => this.#consumer?.resume())
   }
 
   onMessage(message: Buffer): void {
@@ -37,11 +35,11 @@ export class OpenStreamCall implements StreamListener {
   onCancel(): void {
     this.#isClosed = true
     this.#consumer?.disconnect()
-    this.#writer.releaseSlot()
+    this.#memory.close()
   }
 
   onDrain(): void {
-    this.#writer.drained()
+    this.#consumer?.resume()
   }
 
   #handle({ request }: StreamRequest): void {
@@ -67,8 +65,9 @@ export class OpenStreamCall implements StreamListener {
     if (this.#isClosed) return
     this.#consumer = streams.deliveries.join(streamId, clientId, {
       caller,
-      send: signal => this.#writer.write(signal),
-      hasCapacityFor: bytes => this.#writer.hasCapacityFor(bytes),
+      send: signal => this.call.write(signal),
+      hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
+      batchSent: () => this.#memory.batchSent(),
       end: error => this.#end(error)
     })
   }

@@ -40,7 +40,7 @@ const REVOKE_TIMEOUT_MS = 2000
 /** Creates the gRPC service `io.axoniq.axonserver.grpc.streams.PersistentStreamService`. */
 export function streamService(
   eventStore: EventStore,
-  { clock, readLimits }: Pick<EventServiceOptions, 'clock' | 'readLimits'>
+  { clock }: Pick<EventServiceOptions, 'clock'>
 ): GrpcService {
   const streamsOf = (call: ServerCall): StreamApi => eventStore.get(call.context).feature(streamFeature)
   const change = <Request>(
@@ -60,7 +60,7 @@ export function streamService(
         place: 'leader',
         isEndless: true,
         finalAnswers: () => new OpenSegmentTracker(),
-        open: call => new OpenStreamCall(call, eventStore.get(call.context), readLimits)
+        open: call => new OpenStreamCall(call, eventStore.get(call.context))
       },
       leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) =>
         create(streamsOf(call), request, call.rights.identity.id)

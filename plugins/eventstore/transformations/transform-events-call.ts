@@ -98,6 +98,6 @@ export class TransformEventsCall implements StreamListener {
 
   #count(bytes: number): void {
     this.#waitingBytes += bytes
-    this.call.occupy?.(bytes)
+    this.call.memory.charge(bytes)
   }
 }

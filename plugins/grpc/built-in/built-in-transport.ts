@@ -1,12 +1,6 @@
 import type { Duplex } from 'node:stream'
 import { counter, gauge, type Measurement, type Timer } from '../../../src/kernel/index.js'
-import {
-  BufferPool,
-  DEFAULT_LIMITS,
-  type GrpcCall,
-  Http2Counters,
-  MemoryBudget
-} from '../../../src/wire/http2/index.js'
+import { BufferPool, DEFAULT_LIMITS, type GrpcCall, Http2Counters } from '../../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
 import { FlushScheduler } from './flush-scheduler.js'
@@ -20,7 +14,6 @@ const TICK_MS = 100
 export class BuiltInTransport implements Transport {
   readonly #connections = new Set<SocketConnection>()
   readonly #counters = new Http2Counters()
-  readonly #memory = new MemoryBudget()
   readonly #options: SocketConnectionOptions
   #ticks: Timer | undefined
 
@@ -30,7 +23,6 @@ export class BuiltInTransport implements Transport {
       ...options,
       limits: { ...DEFAULT_LIMITS, streamBufferBytes },
       counters: this.#counters,
-      memory: this.#memory,
       buffers: new BufferPool(),
       flushScheduler: new FlushScheduler(),
       throttle: new UnauthenticatedThrottle(),
@@ -72,7 +64,6 @@ export class BuiltInTransport implements Transport {
       'Unauthenticated connections that are currently throttled',
       this.#options.throttle.waiting.size
     )
-    yield gauge('grpc.server.calls.memory', 'Memory used by open calls', this.#memory.bytes, {}, 'bytes')
   }
 
   #serve(call: GrpcCall, path: string): void {
@@ -82,7 +73,6 @@ export class BuiltInTransport implements Transport {
   #tick(): void {
     const nowMs = this.options.clock.monotonicMs()
     for (const connection of this.#connections) connection.tick(nowMs)
-    this.#memory.tick(nowMs)
     this.#options.throttle.tick()
   }
 

@@ -1,27 +1,29 @@
 import { constants } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
+import type { Reservation } from '../../../src/kernel/index.js'
 import { type CallMetadata, ERROR_CODE_TRAILER, type GrpcMethod } from '../../../src/wire/grpc/index.js'
 import {
   type CallListener,
-  type GrpcStatusError,
   MessageDeframer,
   type MessageSink,
   mayBeNodeJsClient,
-  type ReassemblyBudget,
   type TransportCall
 } from '../../../src/wire/http2/index.js'
-import type { GrpcStatus } from '../../../src/wire/index.js'
+import { type GrpcStatus, unauthenticatedOwner } from '../../../src/wire/index.js'
 import type { TransportOptions } from '../transport.js'
 import type { RawCall } from './internals.js'
 import { MessageWriter } from './message-writer.js'
 import { afterRoundTrip } from './round-trips.js'
+
+/** Estimated memory of an open call in grpc-js and Node.js, excluding its headers. */
+const CALL_BYTES = 8 * 1024
 
 /** A grpc-js call that reads and writes its messages directly on the HTTP/2 stream. */
 export class GrpcJsCall implements TransportCall, MessageSink {
   readonly metadata: CallMetadata
   /** Captured up front, because grpc-js knows the address only while the connection is open. */
   readonly peer: string
-  readonly reassembly: ReassemblyBudget
+  readonly memory: Reservation
   readonly #deframer: MessageDeframer
   readonly #writer: MessageWriter
   #listener: CallListener | undefined
@@ -37,9 +39,13 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   ) {
     this.metadata = new HeaderView(headers)
     this.peer = call.getPeer()
-    this.reassembly = options.reassembly
-    this.#deframer = new MessageDeframer(this, options, call.incomingEncoding)
+    this.memory = options.memory.reserve(unauthenticatedOwner(this.peer))
+    this.memory.charge(CALL_BYTES + headerBytes(headers))
+    if (call.stream.destroyed) this.memory.close()
+    else call.stream.once('close', () => this.memory.close())
+    this.#deframer = new MessageDeframer(this, options, call.incomingEncoding, this.memory)
     this.#writer = new MessageWriter(call.stream, {
+      memory: this.memory,
       bufferedBytesMax: options.streamBufferBytes,
       onDrain: () => this.#listener?.onDrain()
     })
@@ -47,6 +53,10 @@ export class GrpcJsCall implements TransportCall, MessageSink {
 
   get isAborted(): boolean {
     return this.call.stream.destroyed || this.call.stream.closed
+  }
+
+  get unsentBytes(): number {
+    return this.#writer.unsentBytes
   }
 
   limitMessages(bytesMax: number): void {
@@ -92,6 +102,10 @@ export class GrpcJsCall implements TransportCall, MessageSink {
 
   release(): void {}
 
+  evict(): void {
+    if (this.unsentBytes > 0) this.call.stream.destroy()
+  }
+
   /** Called by grpc-js when the stream is reset, the connection is lost, the deadline expires or the status has been sent. */
   onTransportClosed(): void {
     const listener = this.#listener
@@ -120,7 +134,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     else setImmediate(end)
   }
 
-  onError(error: GrpcStatusError): void {
+  onError(error: Error): void {
     // A lost connection can end a stream in the middle of a message. In that case `onTransportClosed` follows.
     if (!this.isAborted) this.#listener?.onError(error)
   }
@@ -147,6 +161,13 @@ export class GrpcJsCall implements TransportCall, MessageSink {
       if (!stream.closed) stream.close(constants.NGHTTP2_NO_ERROR)
     })
   }
+}
+
+function headerBytes(headers: Metadata): number {
+  let bytes = 0
+  for (const [name, values] of Object.entries(headers.toJSON()))
+    for (const { length } of values) bytes += name.length + length
+  return bytes
 }
 
 class HeaderView implements CallMetadata {

@@ -1,8 +1,11 @@
 import type { ServerHttp2Stream } from 'node:http2'
+import type { Reservation } from '../../../src/kernel/index.js'
 
 const PREFIX_BYTES = 5
 
 export interface WriterOptions {
+  /** Unsent bytes are charged to this. */
+  readonly memory: Reservation
   /** Number of unsent bytes at which `write` returns false. */
   readonly bufferedBytesMax: number
   /** Called after `write` returned false, once the unsent bytes have dropped to half of the limit. */
@@ -21,11 +24,17 @@ export class MessageWriter {
     private readonly options: WriterOptions
   ) {}
 
+  get unsentBytes(): number {
+    return this.#batchBytes + this.#inFlightBytes
+  }
+
   write(message: Buffer): boolean {
+    const { memory, bufferedBytesMax } = this.options
+    memory.charge(message.length + PREFIX_BYTES)
     if (this.#batch.length === 0) process.nextTick(flush, this)
     this.#batch.push(message)
     this.#batchBytes += message.length + PREFIX_BYTES
-    if (this.#batchBytes + this.#inFlightBytes < this.options.bufferedBytesMax) return true
+    if (this.unsentBytes < bufferedBytesMax && memory.fits(0)) return true
     this.#isBackpressured = true
     return false
   }
@@ -45,8 +54,8 @@ export class MessageWriter {
 
   #onWritten(bytes: number): void {
     this.#inFlightBytes -= bytes
-    if (!this.#isBackpressured || this.#inFlightBytes + this.#batchBytes > this.options.bufferedBytesMax / 2)
-      return
+    this.options.memory.release(bytes)
+    if (!this.#isBackpressured || this.unsentBytes > this.options.bufferedBytesMax / 2) return
     this.#isBackpressured = false
     this.options.onDrain()
   }

@@ -1,19 +1,11 @@
-import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
+import { counter, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
 /** The metrics of `RequestLimits` for one port. */
 export class LimitMeters {
-  bodyBytes = 0
   /** Number of requests that hit each limit. The keys are metric labels; `strangerBody` is the limit on unauthenticated bodies. */
   readonly limited = { strangerBody: 0, bodies: 0, pipelining: 0, flood: 0 };
 
   *measurements(tags: Tags): Iterable<Measurement> {
-    yield gauge(
-      'myelin.http.bodies',
-      'Size of the request bodies being received from authenticated callers',
-      this.bodyBytes,
-      tags,
-      'bytes'
-    )
     for (const [limit, count] of Object.entries(this.limited))
       yield counter('myelin.http.limited', 'Requests rejected or delayed by a limit', count, {
         ...tags,

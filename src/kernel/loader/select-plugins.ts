@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url'
+import { Admission } from '../admission/admission.js'
 import { Clock } from '../clock.js'
 import { ConfigurationReport } from '../config/effective.js'
 import { Fatal } from '../fatal.js'
@@ -37,7 +38,16 @@ export interface SelectPluginsOptions {
   readonly onLoaded?: PluginLoadListener
 }
 
-const KERNEL_SERVICES = [Settings, ConfigurationReport, Logger, LoggerControl, Clock, KernelInfo, Fatal]
+const KERNEL_SERVICES = [
+  Settings,
+  ConfigurationReport,
+  Logger,
+  LoggerControl,
+  Clock,
+  KernelInfo,
+  Fatal,
+  Admission
+]
 const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta.url))
 
 /** Loads the configured plugins, selects a provider for each service, and determines the startup order. */

@@ -8,12 +8,17 @@ import {
 } from '../../wire/index.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
-import { encodeErrorResponse, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
+import {
+  encodeErrorResponse,
+  limitExceededFailure,
+  type MessageFailure,
+  queueFullFailure
+} from '../handlers/error-response.js'
 import type { HandlerRegistration } from '../handlers/handler.js'
 import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { oversizeFailure, readCommand } from '../handlers/message-checks.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
-import type { RouterState } from '../handlers/router-state.js'
+import { MESSAGE_BYTES, type RouterState } from '../handlers/router-state.js'
 import { COMMAND_FIELD, CommandHandlerStream } from './command-handler-stream.js'
 import { CommandRoutes } from './command-routes.js'
 import {
@@ -163,15 +168,28 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
         head.name,
         wrappedSize(COMMAND_FIELD, command.length),
         this.shared.options.messageBytesMax
-      ) ?? this.shared.checkLimits(head.name, command.length, this.name, this.pending.size)
+      ) ?? this.shared.checkLimits(head.name, this.name, this.pending.size)
     if (failure !== undefined) return this.#sendError(pending, failure)
     if (this.pending.has(head.messageIdentifier)) {
       const message = `A command with id ${head.messageIdentifier} is already in progress. Use a unique id for each command.`
       return this.#sendError(pending, { code: 'AXONIQ-4005', message })
     }
     this.pending.set(head.messageIdentifier, pending)
-    this.shared.acquire(pending, command.length)
+    this.shared.inProgress++
     return true
+  }
+
+  /** Charges a command to `handler`. Returns false, after failing the command, if the handler has used up its share of memory. */
+  #charge(pending: PendingCommand, handler: CommandHandler | undefined): boolean {
+    const { name, messageIdentifier, routingKey, clientId, componentName } = pending.head
+    // These strings are all that remains of a command once it has been delivered.
+    const characters =
+      name.length + messageIdentifier.length + routingKey.length + clientId.length + componentName.length
+    const bytes = MESSAGE_BYTES + 2 * characters + pending.command.length
+    pending.memory?.close()
+    const memory = handler?.reserve() ?? this.reserve()
+    pending.memory = memory
+    return memory.tryCharge(bytes) || this.#fail(pending, limitExceededFailure(memory.refuse(bytes)))
   }
 
   /** Selects a handler, or holds the command until an expected handler registers. If neither is possible, fails it and returns false. */
@@ -187,11 +205,13 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
       return this.#offer(pending, retired)
     }
     pending.command = retainableSlice(command)
+    if (!this.#charge(pending, undefined)) return false
     return this.awaited.hold(head.name, pending) || this.#failUnhandled(pending)
   }
 
   #offer(pending: PendingCommand, handler: CommandHandler): boolean {
     pending.handler = handler
+    if (!this.#charge(pending, handler)) return false
     const outcome = handler.queue.offer(pending, pending.head.priority)
     if (outcome === 'queued') pending.command = retainableSlice(pending.command)
     return outcome !== 'rejected' || this.#fail(pending, queueFullFailure(pending.head.name, handler))
@@ -234,7 +254,8 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     const id = pending.head.messageIdentifier
     if (this.pending.get(id) !== pending) return false
     this.pending.delete(id)
-    this.shared.release(pending)
+    this.shared.inProgress--
+    pending.memory?.close()
     return true
   }
 

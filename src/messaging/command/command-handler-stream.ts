@@ -19,7 +19,10 @@ export class CommandHandlerStream extends HandlerStream implements CommandHandle
     super(out)
     this.queue = new PermitQueue({
       waitingMax,
-      send: pending => out.write(wrapMessage(COMMAND_FIELD, pending.deliver()))
+      send: pending => {
+        this.sentSinceResponse++
+        return out.write(wrapMessage(COMMAND_FIELD, pending.deliver()))
+      }
     })
   }
 

@@ -12,7 +12,7 @@ export class CommandRouter extends MessageRouter<CommandHandler, CommandHandlerS
 
   /**
    * Routes a `Command`. `reply` receives exactly one `CommandResponse`, possibly before this method returns. Returns the pending command
-   * for use with `abandon`, or undefined if the command has already failed. Throws if `readCommand` or `AdmissionControl` rejects it.
+   * for use with `abandon`, or undefined if the command has already failed. Throws if `readCommand` or `ShutdownGate` rejects it.
    */
   dispatch(context: string, command: Buffer, reply: CommandCallback): PendingCommand | undefined {
     return this.context(context).dispatch(command, reply)

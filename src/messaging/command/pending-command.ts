@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { ScannedCommand } from '../../wire/index.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
 import type { MessageFailure } from '../handlers/error-response.js'
@@ -30,6 +31,8 @@ export type CommandCaller = CommandCallback | RemoteCommandCaller
 export class PendingCommand {
   /** The selected handler, or undefined while there is none. */
   handler: CommandHandler | undefined
+  /** The memory of this command. It is charged to the handler, once there is one. */
+  memory: Reservation | undefined
   isDelivered = false
   /** Whether the caller has gone away. The handler may still be processing the command, but its response will be discarded. */
   isAbandoned = false
@@ -48,6 +51,7 @@ export class PendingCommand {
     const { command } = this
     this.isDelivered = true
     this.command = EMPTY
+    this.memory?.release(command.length)
     return command
   }
 }

@@ -1,5 +1,9 @@
+import type { Reservation } from '../../kernel/index.js'
+
 /** The sending side of a stream to one client. A gRPC `StreamCall` implements this interface. */
 export interface OutboundStream {
+  /** See `ServerCall.memory`. */
+  readonly memory: Reservation
   /** Sends one message. Returns false to signal backpressure; the message is accepted either way. */
   write(message: Buffer): boolean
   /** Number of bytes written but not yet sent, or undefined if the transport does not report it. */

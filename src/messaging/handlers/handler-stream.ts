@@ -33,6 +33,8 @@ export abstract class HandlerStream extends Handler {
   /** The client id and the stream id. Both are empty until the client has identified itself. */
   clientId = ''
   streamId = ''
+  /** Number of responses and completions that the client has sent, including late ones. */
+  responses = 0
   protected abstract override readonly owner: StreamOwner<this>
   #componentName: string | undefined
   #isClosed = false
@@ -77,6 +79,7 @@ export abstract class HandlerStream extends Handler {
 
   /** Processes a `CommandResponse` or a `QueryResponse` from the client. */
   respond(response: Buffer): void {
+    this.recordResponse()
     if (!this.#isClosed) this.owner.responded(this, response)
   }
 
@@ -106,6 +109,11 @@ export abstract class HandlerStream extends Handler {
     this.close(reason)
     if (error === undefined) this.out.end()
     else this.out.fail(error)
+  }
+
+  protected recordResponse(): void {
+    this.responses++
+    this.sentSinceResponse = 0
   }
 
   /** Sets the client id. The stream keeps the first id that it receives and ignores later ids. */

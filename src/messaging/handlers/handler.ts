@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
 
 const DEFAULT_LOAD_FACTOR = 100
@@ -45,6 +46,8 @@ export interface HandlerOwner<H> {
   readonly kind: MessageKind
   /** The context name. */
   readonly name: string
+  /** Opens the reservation for a message in the named queue. */
+  reserve(queueName: string): Reservation
   /** Called for every registration request, even if the handler has already registered the same name. */
   subscribed(handler: H, registration: HandlerRegistration): void
   unsubscribed(handler: H, registration: HandlerRegistration): void
@@ -65,6 +68,9 @@ export abstract class Handler {
   abstract readonly queue: PermitQueue<unknown>
   protected abstract readonly owner: HandlerOwner<this>
   protected readonly byName = new Map<string, HandlerRegistration>()
+  /** Number of commands or queries that were sent to the handler since it last responded. Meaningful only for a local handler. */
+  sentSinceResponse = 0
+  #queueName: string | undefined
 
   get kind(): MessageKind {
     return this.owner.kind
@@ -76,6 +82,12 @@ export abstract class Handler {
 
   get registrations(): Iterable<HandlerRegistration> {
     return this.byName.values()
+  }
+
+  /** Opens the reservation for a message that is queued for this handler or awaits its response. */
+  reserve(): Reservation {
+    this.#queueName ??= `${this.streamId} (${this.kind} queue)`
+    return this.owner.reserve(this.#queueName)
   }
 
   handles(name: string): boolean {

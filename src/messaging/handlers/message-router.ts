@@ -1,7 +1,7 @@
 import type { Timer } from '../../kernel/index.js'
-import { nodeStoppingError } from '../admission.js'
 import type { ContextCloseReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import { nodeStoppingError } from '../shutdown-gate.js'
 import type { Handler, HandlerDirectory, HandlerRegistration } from './handler.js'
 import type { HandlerStream } from './handler-stream.js'
 import type { MessageStats } from './message-stats.js'
@@ -32,11 +32,6 @@ export abstract class MessageRouter<
     return this.shared.inProgress
   }
 
-  /** Total size of the messages in progress on this node. */
-  get heldBytes(): number {
-    return this.shared.budget.bytes
-  }
-
   /** Returns the routing state of a context, creating it on first use. */
   context(name: string): C {
     let context = this.byName.get(name)
@@ -51,7 +46,7 @@ export abstract class MessageRouter<
     return this.byName.values()
   }
 
-  /** Opens a handler stream; the client identifies itself in its first message. Throws if `AdmissionControl` rejects the stream. */
+  /** Opens a handler stream; the client identifies itself in its first message. Throws if `ShutdownGate` rejects the stream. */
   openHandlerStream(context: string, out: OutboundStream): S {
     this.shared.admission.checkHandlerStream(context)
     return this.context(context).openStream(out)

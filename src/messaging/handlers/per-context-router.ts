@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { MessageFailure } from './error-response.js'
 import type { Handler, HandlerRegistration, MessageKind } from './handler.js'
@@ -42,6 +43,15 @@ export abstract class PerContextRouter<
 
   get kind(): MessageKind {
     return this.shared.kind
+  }
+
+  /**
+   * Opens the reservation for a message in a handler's queue, or in the queue of messages that have no handler yet. The sender is not
+   * charged, or one stuck handler would stop it from reaching the healthy ones. Nor is the handler's connection, because a handler with a
+   * long queue must still be able to append events and to respond.
+   */
+  reserve(queueName = `<${this.kind} queue without a handler>`): Reservation {
+    return this.shared.memory.reserve({ context: this.name, caller: '<message handlers>', client: queueName })
   }
 
   openStream(out: OutboundStream): S {

@@ -1,19 +1,16 @@
-import type { Clock, Logger } from '../../kernel/index.js'
-import type { AdmissionControl } from '../admission.js'
+import type { Clock, Logger, SharedResource } from '../../kernel/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import { ByteBudget } from '../flow/byte-budget.js'
+import type { ShutdownGate } from '../shutdown-gate.js'
 import { limitExceededFailure, type MessageFailure } from './error-response.js'
 import type { MessageKind, RegistrationListener } from './handler.js'
 import { MessageStats } from './message-stats.js'
 
 /** Limits and timeouts for one kind of message. A message that would exceed a limit is rejected with AXONIQ-1900. */
 export interface RouterOptions {
-  /** Maximum number of messages in progress on this node. */
+  /** Maximum number of messages in progress on this node. A context that has less than a tenth of them is exempt. */
   readonly inProgressMax: number
   /** Maximum number of messages in progress in one context. */
   readonly inProgressPerContextMax: number
-  /** Maximum total size of the messages in progress on this node. Subscription queries have a separate budget of the same size. */
-  readonly heldBytesMax: number
   /** Maximum number of messages queued for one handler stream; see `PermitQueue`. */
   readonly waitingMax: number
   /** Maximum size of a message as its handler receives it. A larger one is rejected with AXONIQ-2001. */
@@ -30,8 +27,13 @@ export interface RouterDeps {
   readonly randomId: () => string
   readonly clients: ClientRegistry
   readonly handlers: RegistrationListener
-  readonly admission: AdmissionControl
+  readonly admission: ShutdownGate
+  readonly memory: SharedResource
 }
+
+/** Estimated memory of a message in progress, excluding its bytes. */
+export const MESSAGE_BYTES = 1024
+const EXEMPT_FRACTION = 0.1
 
 /** The state shared by all contexts of one router: dependencies, statistics, and the usage that counts against the router's limits. */
 export class RouterState<Options extends RouterOptions = RouterOptions> implements RouterDeps {
@@ -40,10 +42,10 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly randomId: () => string
   readonly clients: ClientRegistry
   readonly handlers: RegistrationListener
-  readonly admission: AdmissionControl
+  readonly admission: ShutdownGate
   readonly stats: MessageStats
-  readonly budget: ByteBudget
-  /** Number of messages that have been passed to `acquire` but not yet to `release`. */
+  readonly memory: SharedResource
+  /** Number of messages that are in progress in all contexts. */
   inProgress = 0
 
   constructor(
@@ -58,32 +60,17 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     this.handlers = deps.handlers
     this.admission = deps.admission
     this.stats = new MessageStats(deps.clock, deps.log)
-    this.budget = new ByteBudget(options.heldBytesMax)
+    this.memory = deps.memory
   }
 
-  /** Returns the failure for a new message that would exceed a limit, or undefined if it can be admitted. */
-  checkLimits(
-    name: string,
-    bytes: number,
-    context: string,
-    inProgressInContext: number
-  ): MessageFailure | undefined {
+  /** Returns the failure for a new message that would exceed a limit on the number of messages, or undefined if it can be admitted. */
+  checkLimits(name: string, context: string, inProgressInContext: number): MessageFailure | undefined {
     const { inProgressMax, inProgressPerContextMax } = this.options
-    if (this.inProgress >= inProgressMax) return this.#tooMany(name, 'on this server', inProgressMax)
+    if (this.inProgress >= inProgressMax && inProgressInContext >= EXEMPT_FRACTION * inProgressMax)
+      return this.#tooMany(name, 'on this server', inProgressMax)
     if (inProgressInContext >= inProgressPerContextMax)
       return this.#tooMany(name, `in context ${context}`, inProgressPerContextMax)
-    return this.budget.fits(bytes) ? undefined : limitExceededFailure(this.budget.rejectionMessage(name))
-  }
-
-  /** Counts a message against the limits until `release`. */
-  acquire(message: object, bytes: number): void {
-    this.budget.hold(message, bytes)
-    this.inProgress++
-  }
-
-  release(message: object): void {
-    this.budget.release(message)
-    this.inProgress--
+    return undefined
   }
 
   #tooMany(name: string, scope: string, limit: number): MessageFailure {

@@ -1,7 +1,7 @@
 import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
-import { nodeStoppingError } from '../admission.js'
 import type { ContextCloseReason } from '../context-close-reason.js'
+import { nodeStoppingError } from '../shutdown-gate.js'
 import { InboundLink, type InboundLinkDeps } from './inbound-link.js'
 import { LinkRetryQueue } from './link-retry-queue.js'
 import { OutboundLink, type OutboundLinkDeps } from './outbound-link.js'

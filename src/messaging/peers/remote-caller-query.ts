@@ -1,5 +1,5 @@
 import type { ScannedQuery } from '../../wire/index.js'
-import { type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
+import type { MessageFailure } from '../handlers/error-response.js'
 import { linkCongestedFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { QueryRegistration } from '../query/query-registration.js'
@@ -41,8 +41,9 @@ export class RemoteCallerQuery extends RunningQuery {
   offer(handler: QueryHandler): void {
     const target = new QueryTarget(new QueryRegistration(this.head.query, handler), this)
     this.targets = [...this.targets, target]
-    if (target.offer()) return
-    this.caller.failed(handler, this.id, queueFullFailure(this.head.query, handler), true)
+    const failure = target.offer()
+    if (failure === undefined) return
+    this.caller.failed(handler, this.id, failure, true)
     this.#endIfFinished()
   }
 

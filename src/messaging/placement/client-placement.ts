@@ -1,8 +1,8 @@
 import { ServerError } from '../../wire/index.js'
-import { nodeStoppingError } from '../admission.js'
 import type { ClientDescription } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import type { ServingNode } from '../peers/served-contexts.js'
+import { nodeStoppingError } from '../shutdown-gate.js'
 import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 

@@ -1,7 +1,7 @@
 import { ServerError } from '../../wire/index.js'
-import { type AdmissionControl, nodeStoppingError } from '../admission.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import { nodeStoppingError, type ShutdownGate } from '../shutdown-gate.js'
 import { ClientSession, type ClientSessionDeps } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
 import type { InstructionOutcome } from './instruction-tracker.js'
@@ -14,7 +14,7 @@ export interface PlatformListener {
 }
 
 export interface PlatformDeps extends ClientSessionDeps {
-  readonly admission: AdmissionControl
+  readonly admission: ShutdownGate
   /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }

@@ -1,6 +1,6 @@
 import { type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { encodeErrorResponse, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
+import { encodeErrorResponse, type MessageFailure } from '../handlers/error-response.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
@@ -13,7 +13,7 @@ export interface QueryOwner {
   randomId(): string
   /** Called when a handler has completed the query. */
   handlerCompleted(query: LocalCallerQuery, target: QueryTarget, durationMs: number): void
-  /** Called when a handler has responded with an error. Returns the error response in a form that fits the memory budget. */
+  /** Called when a handler has responded with an error. Returns the error response, or a short substitute if it does not fit in memory. */
   handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer
   /** Called when the server has generated an error response. */
   failed(head: ScannedQuery, failure: MessageFailure): void
@@ -152,7 +152,8 @@ export class LocalCallerQuery extends RunningQuery {
   /** Offers the query to a handler. If the handler's queue is full, the whole query fails immediately. */
   #offer(target: QueryTarget): void {
     target.grant(INITIAL_PERMITS)
-    if (!target.offer()) this.reject(queueFullFailure(this.head.query, target.handler))
+    const failure = target.offer()
+    if (failure !== undefined) this.reject(failure)
   }
 
   /** Returns whether to forward a handler's response. A streaming query uses the first handler that succeeds, and cancels the others. */

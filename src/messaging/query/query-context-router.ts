@@ -37,7 +37,9 @@ export class QueryContextRouter
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
       else this.active.retry(query, isLate)
     })
-    this.active = new QueryDispatcher(name, this.routes, shared, this.awaited)
+    this.active = new QueryDispatcher(name, this.routes, shared, this.awaited, queueName =>
+      this.reserve(queueName)
+    )
     this.subscriptions = new Subscriptions(name, this.routes, shared, this.awaited)
   }
 

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import { retainableSlice } from '../../wire/http2/index.js'
 import { type ScannedQuery, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
@@ -18,6 +19,8 @@ import type { RunningQuery } from './running-query.js'
 /** Dispatches the queries of one context. Queries in progress are tracked by message id. */
 export class QueryDispatcher implements QueryOwner {
   readonly #queries = new Map<string, RunningQuery>()
+  /** The memory of queries that are waiting for a handler or holding back an error response. Otherwise, their targets are charged. */
+  readonly #retained = new Map<RunningQuery, Reservation>()
 
   constructor(
     private readonly context: string,
@@ -26,7 +29,8 @@ export class QueryDispatcher implements QueryOwner {
     private readonly awaited: Pick<
       HandlerWaitQueue<LocalCallerQuery>,
       'canHold' | 'hold' | 'remove' | 'waiting'
-    >
+    >,
+    private readonly reserve: (queueName?: string) => Reservation
   ) {}
 
   /** Routes a query from a local client; see `QueryRouter.query`. */
@@ -48,7 +52,7 @@ export class QueryDispatcher implements QueryOwner {
     const query = new LocalCallerQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
     this.#add(query)
     if (registrations.length > 0) query.dispatch(registrations)
-    else this.awaited.hold(head.query, query)
+    else this.#awaitHandler(query)
     return query
   }
 
@@ -133,18 +137,10 @@ export class QueryDispatcher implements QueryOwner {
 
   handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer {
     this.shared.stats.handlerErrors++
-    const { budget } = this.shared
-    budget.release(query)
-    budget.hold(query, query.request.length)
-    const retained = budget.fits(response.length)
+    const failure = this.#retain(query, response.length, '<error responses>')
+    return failure === undefined
       ? retainableSlice(response)
-      : encodeErrorResponse(
-          this.randomId(),
-          query.id,
-          limitExceededFailure(budget.rejectionMessage(query.head.query))
-        )
-    budget.hold(query, retained.length)
-    return retained
+      : encodeErrorResponse(this.randomId(), query.id, failure)
   }
 
   failed(head: ScannedQuery, failure: MessageFailure): void {
@@ -162,16 +158,18 @@ export class QueryDispatcher implements QueryOwner {
 
   ended(query: RunningQuery): void {
     this.#queries.delete(query.head.messageIdentifier)
-    this.shared.release(query)
+    this.shared.inProgress--
+    this.#release(query)
     if (this.awaited.waiting > 0 && query instanceof LocalCallerQuery) this.awaited.remove(query)
   }
 
   /** Tries again to route a query that had no handler. If `isLate` is set, the query has waited too long and fails. */
   retry(query: LocalCallerQuery, isLate: boolean): void {
     const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
+    this.#release(query)
     if (registrations.length > 0) query.dispatch(registrations)
-    else if (isLate || !this.awaited.hold(query.head.query, query))
-      query.reject(noHandlerFailure(query.head.query))
+    else if (isLate) query.reject(noHandlerFailure(query.head.query))
+    else this.#awaitHandler(query)
   }
 
   #select(head: ScannedQuery, request: Buffer): QueryRegistration[] {
@@ -185,7 +183,26 @@ export class QueryDispatcher implements QueryOwner {
 
   #add(query: RunningQuery): void {
     this.#queries.set(query.head.messageIdentifier, query)
-    this.shared.acquire(query, query.request.length)
+    this.shared.inProgress++
+  }
+
+  #awaitHandler(query: LocalCallerQuery): void {
+    const failure = this.#retain(query, query.heldBytes)
+    if (failure !== undefined) query.reject(failure)
+    else if (!this.awaited.hold(query.head.query, query)) query.reject(noHandlerFailure(query.head.query))
+  }
+
+  /** Charges `bytes` for the query, in place of any earlier charge. Returns the failure if they do not fit. */
+  #retain(query: RunningQuery, bytes: number, queueName?: string): MessageFailure | undefined {
+    this.#release(query)
+    const memory = this.reserve(queueName)
+    this.#retained.set(query, memory)
+    return memory.tryCharge(bytes) ? undefined : limitExceededFailure(memory.refuse(bytes))
+  }
+
+  #release(query: RunningQuery): void {
+    this.#retained.get(query)?.close()
+    this.#retained.delete(query)
   }
 
   #checkAdmission(
@@ -202,7 +219,7 @@ export class QueryDispatcher implements QueryOwner {
       const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
       return { code: 'AXONIQ-5007', message }
     }
-    return this.shared.checkLimits(query, request.length, this.context, this.#queries.size)
+    return this.shared.checkLimits(query, this.context, this.#queries.size)
   }
 
   #reject(head: ScannedQuery, caller: OutboundStream, failure: MessageFailure): void {

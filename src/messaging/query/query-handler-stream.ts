@@ -43,6 +43,7 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
 
   /** Records that the handler has sent all its responses to a query. */
   complete(requestId: string): void {
+    this.recordResponse()
     if (!this.isClosed) this.owner.active.complete(this, requestId)
   }
 

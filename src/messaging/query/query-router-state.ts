@@ -1,4 +1,3 @@
-import { ByteBudget } from '../flow/byte-budget.js'
 import type { RouterOptions } from '../handlers/router-state.js'
 import { RouterState } from '../handlers/router-state.js'
 import { emptySubscriptionCounts } from '../subscription/subscription-stats.js'
@@ -8,7 +7,7 @@ export interface QueryOptions extends RouterOptions {
   readonly waitMs: number
   /** The server terminates a stream that has this many unsent bytes. */
   readonly unsentBytesMax: number
-  /** Maximum number of subscription queries in progress on this node. */
+  /** Maximum number of subscription queries in progress in one context on this node. */
   readonly subscriptionsMax: number
   readonly selector: 'round-robin' | 'metrics'
   /** The `metrics` selector ignores latency until every instance has completed this many queries. */
@@ -18,5 +17,4 @@ export interface QueryOptions extends RouterOptions {
 /** The state that all contexts of the query router share. Subscription queries are counted separately from other queries. */
 export class QueryRouterState extends RouterState<QueryOptions> {
   readonly subscriptions = emptySubscriptionCounts()
-  readonly subscriptionBudget = new ByteBudget(this.options.heldBytesMax)
 }

@@ -17,11 +17,6 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
     super(new QueryRouterState('query', options, deps))
   }
 
-  /** Total size of the queries and subscription queries in progress on this node. */
-  override get heldBytes(): number {
-    return super.heldBytes + this.shared.subscriptionBudget.bytes
-  }
-
   /** Subscription query counts across all contexts. */
   get subscriptions(): Readonly<SubscriptionCounts> {
     return this.shared.subscriptions
@@ -30,7 +25,7 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
   /**
    * Routes a `QueryRequest`. Writes the `QueryResponse`s to `caller` and then ends that stream, possibly before this method returns.
    * Returns the query, or undefined if it was rejected. The query can be cancelled, and must be resumed whenever the caller's transport
-   * drains. `clientId` is used if the request has no client id. Throws if `readQuery` or `AdmissionControl` rejects it.
+   * drains. `clientId` is used if the request has no client id. Throws if `readQuery` or `ShutdownGate` rejects it.
    */
   query(
     context: string,
@@ -41,7 +36,7 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
     return this.context(context).active.dispatch(request, caller, clientId)
   }
 
-  /** Opens a subscriber's call. `clientId` is used for requests that have no client id. Throws if `AdmissionControl` rejects the call. */
+  /** Opens a subscriber's call. `clientId` is used for requests that have no client id. Throws if `ShutdownGate` rejects the call. */
   openSubscription(context: string, out: OutboundStream, clientId = ''): SubscriptionCall {
     this.shared.admission.checkCall(context)
     return this.context(context).subscriptions.openCall(out, clientId)

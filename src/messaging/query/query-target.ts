@@ -1,3 +1,5 @@
+import type { Reservation } from '../../kernel/index.js'
+import { limitExceededFailure, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import { CancelInstruction, FlowControlInstruction, INSTRUCTION_PRIORITY } from './handler-instructions.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
@@ -6,6 +8,7 @@ import type { QueryRegistration } from './query-registration.js'
 export interface ParentQuery {
   readonly id: string
   readonly priority: number
+  readonly heldBytes: number
   /** Returns true if the deadline for delivering the query has passed. */
   isExpired(): boolean
   /** Returns the `QueryProviderInbound` that delivers the query. */
@@ -26,6 +29,8 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
   hasFailed = false
   #state: TargetState = 'waiting'
   #isOffering = false
+  /** The query stays in memory until its last target has finished, so each handler is charged for all of it. */
+  #memory: Reservation | undefined
   #flowControl: FlowControlInstruction
 
   constructor(
@@ -47,19 +52,26 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
     return this.#state === 'waiting'
   }
 
-  /** Offers the query to the handler's queue. Returns false if the queue is full. */
-  offer(): boolean {
+  /** Offers the query to the handler's queue. Returns the failure if the queue is full, or the handler has used up its share of memory. */
+  offer(): MessageFailure | undefined {
     const { tasks, queue } = this.registration.stream
+    const { heldBytes } = this.query
+    this.#memory = this.handler.reserve()
+    if (!this.#memory.tryCharge(heldBytes)) {
+      const failure = limitExceededFailure(this.#memory.refuse(heldBytes))
+      this.finish()
+      return failure
+    }
     tasks.add(this)
     this.#isOffering = true
     const outcome = queue.offer(this, this.query.priority)
     this.#isOffering = false
     if (outcome === 'rejected') {
       this.finish()
-      return false
+      return queueFullFailure(this.registration.query, this.handler)
     }
     this.#sendFlowControl()
-    return true
+    return undefined
   }
 
   /** Allows the handler to send `permits` more responses. The permits are held back until the query has been sent. */
@@ -75,6 +87,7 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
     this.#state = 'finished'
     const { tasks, queue } = this.registration.stream
     tasks.delete(this)
+    this.#memory?.close()
     if (this.#flowControl.isWaiting) queue.remove(this.#flowControl)
   }
 
@@ -102,6 +115,7 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
 
   toMessage(): Buffer {
     this.#state = 'delivered'
+    this.handler.sentSinceResponse++
     return this.query.toMessage()
   }
 

@@ -1,5 +1,6 @@
 import type { ScannedQuery } from '../../wire/index.js'
 import { type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
+import { MESSAGE_BYTES } from '../handlers/router-state.js'
 import { encodeQueryForHandler } from './handler-instructions.js'
 import { connectionLostFailure, queueTimeoutFailure } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
@@ -27,6 +28,13 @@ export abstract class RunningQuery implements ParentQuery {
 
   get id(): string {
     return this.head.messageIdentifier
+  }
+
+  /** Estimated memory of the query: its request, and the strings that were read from it. */
+  get heldBytes(): number {
+    const { messageIdentifier, query, clientId, componentName } = this.head
+    const characters = messageIdentifier.length + query.length + clientId.length + componentName.length
+    return MESSAGE_BYTES + 2 * characters + this.request.length
   }
 
   get priority(): number {

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import {
   SubscriptionQuery as SubscriptionQueryMessage,
   SubscriptionQueryResponse
@@ -45,6 +46,10 @@ export class SubscriptionCall implements Subscriber {
     private readonly host: SubscriptionHost,
     private readonly clientId: string
   ) {}
+
+  get memory(): Reservation {
+    return this.output.out.memory
+  }
 
   get permits(): number {
     return this.#permits

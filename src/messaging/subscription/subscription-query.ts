@@ -1,9 +1,12 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { ErrorCode, SubscriptionQueryResponseKind } from '../../wire/index.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { SubscriptionCounts } from './subscription-stats.js'
 
 /** Receives the responses to a subscription query. */
 export interface Subscriber {
+  /** The memory of the subscriber's call, which the subscription query is charged to. */
+  readonly memory: Reservation
   /** Forwards a `SubscriptionQueryResponse`. Returns false if the subscriber's call has ended. */
   deliver(response: Buffer): boolean
   terminate(error: unknown): void
@@ -27,6 +30,8 @@ export interface SubscriptionDescription {
 
 /** The state of one subscription query. It exists from the subscribe request until the subscriber goes away. */
 export class SubscriptionQuery {
+  /** The bytes that are charged to the subscriber. */
+  heldBytes = 0
   readonly id: string
   readonly query: string
   readonly subscriptionQuery: Buffer

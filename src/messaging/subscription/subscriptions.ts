@@ -1,5 +1,6 @@
 import { retainableSlice } from '../../wire/http2/index.js'
 import {
+  admit,
   type ErrorCode,
   GrpcStatus,
   ServerError,
@@ -11,6 +12,7 @@ import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { MessageFailure } from '../handlers/error-response.js'
 import type { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { checkNames, oversizeFailure } from '../handlers/message-checks.js'
+import { MESSAGE_BYTES } from '../handlers/router-state.js'
 import { noHandlerFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRouterState } from '../query/query-router-state.js'
@@ -98,7 +100,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#subscriptions.delete(subscription.id)
     this.awaited.remove(subscription)
     removeFromIndex(this.#byQueryName, subscription.query, subscription)
-    this.shared.subscriptionBudget.release(subscription)
+    subscription.subscriber.memory.release(subscription.heldBytes)
     subscription.ended()
     const message = encodeUnsubscribe(subscription.subscriptionQuery)
     for (const handler of [...subscription.handlers]) {
@@ -111,13 +113,13 @@ export class Subscriptions implements SubscriptionHost {
     this.#checkSize(subscription.query, request)
     this.awaited.remove(subscription)
     if (this.#sendInitialResultRequest(subscription, request)) return
-    const budget = this.shared.subscriptionBudget
+    const { memory } = subscription.subscriber
     const moreBytes = Math.max(0, request.length - subscription.subscribeMessage.length)
-    if (!budget.fits(moreBytes)) {
-      subscription.subscriber.initialResultFailed('AXONIQ-1900', budget.rejectionMessage(subscription.query))
+    if (!memory.tryCharge(moreBytes)) {
+      subscription.subscriber.initialResultFailed('AXONIQ-1900', memory.refuse(moreBytes))
       return
     }
-    budget.hold(subscription, moreBytes)
+    subscription.heldBytes += moreBytes
     subscription.waitingRequest = retainableSlice(request)
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
@@ -230,7 +232,7 @@ export class Subscriptions implements SubscriptionHost {
     if (failure !== undefined) throw new ServerError(failure.code, failure.message)
   }
 
-  #check({ id, query, request }: SubscriptionDescription, handlers: number): void {
+  #check({ id, query }: SubscriptionDescription, handlers: number): void {
     const { subscriptionsMax } = this.shared.options
     if (handlers === 0 && !this.awaited.canHold(query)) {
       // Clients recognize this error by its description and by the status CANCELLED, although AXONIQ-5000 normally has another status.
@@ -243,21 +245,20 @@ export class Subscriptions implements SubscriptionHost {
       const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       throw new ServerError('AXONIQ-5007', message)
     }
-    const budget = this.shared.subscriptionBudget
-    if (!budget.fits(request.length * REQUEST_COPIES))
-      throw new ServerError('AXONIQ-1900', budget.rejectionMessage(query))
-    if (this.shared.subscriptions.active >= subscriptionsMax) {
-      const message = `Too many subscription queries are in progress on this server (the limit is ${subscriptionsMax}). Retry ${query} later.`
+    if (this.#subscriptions.size >= subscriptionsMax) {
+      const message = `Too many subscription queries are in progress in context ${this.context} on this node (the limit is ${subscriptionsMax}). Retry ${query} later.`
       throw new ServerError('AXONIQ-1900', message)
     }
   }
 
   #add(description: SubscriptionDescription): SubscriptionQuery {
-    const { id, query, componentName, request } = description
+    const { id, query, componentName, request, subscriber } = description
+    const heldBytes = MESSAGE_BYTES + request.length * REQUEST_COPIES
+    admit(subscriber.memory, heldBytes)
     const counts = [this.shared.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
     const subscription = new SubscriptionQuery(description, wrapSubscriptionRequest(request), counts)
     this.#subscriptions.set(id, subscription)
-    this.shared.subscriptionBudget.hold(subscription, request.length * REQUEST_COPIES)
+    subscription.heldBytes = heldBytes
     addToIndex(this.#byQueryName, query, subscription)
     return subscription
   }

@@ -1,3 +1,4 @@
+import { type Reservation, unlimitedReservation } from '../../kernel/index.js'
 import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
 import { type CallRights, MalformedMessageError, ServerError } from '../../wire/index.js'
 import type { CallChannel, ChannelCall } from './call-channel.js'
@@ -18,13 +19,19 @@ export interface InboundCallHeader {
   readonly readRights: () => CallRights
   /** Name of the calling node. */
   readonly peer: string
+  /** Set if the peer has forwarded the call for a client, who is then charged for it. */
+  readonly memory: Reservation | undefined
 }
+
+/** Estimated memory of an open call. */
+const CALL_BYTES = 1024
 
 /** A call from a peer. To a service, it looks the same as a call from a client. */
 export abstract class InboundCall implements ServerCall, ChannelCall, CallMetadata {
   readonly path: string
   readonly context: string
   readonly peer: string
+  readonly memory: Reservation
   readonly sender: MessageSender
   readonly receiver: MessageReceiver
   protected isEnded = false
@@ -38,8 +45,11 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
     this.path = head.path
     this.context = head.context
     this.peer = head.peer
-    this.sender = new MessageSender(channel, head.id, this)
-    this.receiver = new MessageReceiver(channel, head.id, this)
+    this.memory = head.memory ?? unlimitedReservation()
+    this.memory.charge(CALL_BYTES)
+    head.memory?.onEvict(reason => this.#overflow(reason))
+    this.sender = new MessageSender(channel, head.id, this, head.memory)
+    this.receiver = new MessageReceiver(channel, head.id, this, head.memory)
   }
 
   get metadata(): CallMetadata {
@@ -87,14 +97,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
   }
 
   onSendOverflow(): void {
-    // Discard this call's queued messages, which would block the responses of other calls.
-    this.sender.close()
-    // AXONIQ-1900 tells the caller that nothing was executed. A single-response call may already have run, so it needs another code.
-    const code = this.hasSingleResponse ? 'AXONIQ-1500' : 'AXONIQ-1900'
-    const { waitingBytesMax } = this.channel.limits
-    this.#abortAsync(
-      new ServerError(code, `More than ${waitingBytesMax} bytes are queued for node ${this.peer}`)
-    )
+    this.#overflow(`More than ${this.channel.limits.waitingBytesMax} bytes are queued for node ${this.peer}`)
   }
 
   onReceiveOverflow(reason: string): void {
@@ -137,7 +140,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
     this.receiver.close()
     this.sender.whenDrained(() => {
       sendLastFrame()
-      this.channel.forget(this.head.id)
+      this.#forget()
     })
   }
 
@@ -147,8 +150,25 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
     this.isEnded = true
     this.sender.close()
     this.receiver.close()
-    this.channel.forget(this.head.id)
+    this.#forget()
     if (!wasEnded) this.#release()
+  }
+
+  #forget(): void {
+    this.channel.forget(this.head.id)
+    this.memory.close()
+  }
+
+  /** Fails the call and discards its queued responses, even if the service has already ended it. */
+  #overflow(reason: string): void {
+    this.sender.close()
+    // AXONIQ-1900 tells the caller that nothing was executed. A single-response call may already have run, so it needs another code.
+    const error = new ServerError(this.hasSingleResponse ? 'AXONIQ-1500' : 'AXONIQ-1900', reason)
+    if (!this.isEnded) this.#abortAsync(error)
+    else {
+      this.channel.sendFailure(this.head.id, error, false)
+      this.#forget()
+    }
   }
 
   #release(): void {

@@ -59,7 +59,9 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     const method = this.#find(id, path, context)
     if (method === undefined) return
     const readRights = () => this.#methods.rightsOf(method, context, caller)
-    const head: InboundCallHeader = { id, path, context, readRights, peer: this.options.node }
+    const peer = this.options.node
+    const memory = this.#methods.reserveFor(method, context, readRights, peer)
+    const head: InboundCallHeader = { id, path, context, readRights, peer, memory }
     const call =
       method.kind === 'unary'
         ? new InboundUnaryCall(this, head, method)

@@ -1,4 +1,5 @@
 import type { StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
+import { admit } from '../../wire/index.js'
 import { InboundCall, type InboundCallHeader, type InboundChannel } from './inbound-call.js'
 
 export class InboundStreamCall extends InboundCall implements StreamCall {
@@ -18,12 +19,15 @@ export class InboundStreamCall extends InboundCall implements StreamCall {
 
   open(): void {
     this.guarded(() => {
+      admit(this.memory)
       this.#listener = this.method.open(this)
     })
   }
 
   onMessage(message: Buffer): void {
     try {
+      if (this.method.kind === 'serverStream' && !this.method.chargesRequest)
+        admit(this.memory, message.length)
       this.#listener?.onMessage(message)
     } catch (error) {
       this.abort(error)

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import { MESSAGE_COST_BYTES, WINDOW_BYTES } from './message-sender.js'
 
 /** What a receiver needs from its `CallChannel`. */
@@ -38,7 +39,8 @@ export class MessageReceiver {
   constructor(
     private readonly channel: ReceiverChannel,
     private readonly id: number,
-    private readonly owner: ReceiverListener
+    private readonly owner: ReceiverListener,
+    private readonly memory?: Reservation
   ) {}
 
   /** Whether a new message can be delivered immediately, because the receiver is not paused and has no backlog. */
@@ -67,9 +69,13 @@ export class MessageReceiver {
     this.chargeBufferedBytes(message.length)
   }
 
-  /** Charges buffered bytes to the connection's limit. A negative value releases them. */
+  /** Charges buffered bytes to the client, or else to the connection's limit. A negative value releases them. */
   chargeBufferedBytes(bytes: number): void {
     this.#heldBytes += bytes
+    if (this.memory !== undefined) {
+      this.memory.charge(bytes)
+      return
+    }
     this.channel.heldBytes += bytes
     const { heldBytesMax } = this.channel.limits
     if (bytes > 0 && this.channel.heldBytes > heldBytesMax)

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import { FRAME_BYTES_MAX } from '../frames/frame.js'
 
 /** The flow-control window: how many bytes one side of a call may send before the other side has consumed them. */
@@ -35,7 +36,8 @@ export class MessageSender {
   constructor(
     private readonly channel: SenderChannel,
     private readonly id: number,
-    private readonly owner: SenderListener
+    private readonly owner: SenderListener,
+    private readonly memory?: Reservation
   ) {}
 
   /** Whether the queue is empty, so that a frame sent now directly follows the last message. */
@@ -56,7 +58,7 @@ export class MessageSender {
     } else {
       this.#waiting ??= []
       this.#waiting.push(message)
-      channel.queuedBytes += message.length
+      this.#count(message.length)
       this.#sendWaiting()
     }
     if (this.#isWritable()) return true
@@ -84,12 +86,18 @@ export class MessageSender {
 
   /** Discards the queued messages. */
   close(): void {
-    for (const message of this.#waiting ?? []) this.channel.queuedBytes -= message.length
-    this.channel.queuedBytes += this.#sentBytes
+    for (const message of this.#waiting ?? []) this.#count(-message.length)
+    this.#count(this.#sentBytes)
     this.#sentBytes = 0
     this.#waiting = undefined
     this.#onDrained = undefined
     this.#needsDrain = false
+  }
+
+  /** A client's queued bytes do not count towards the connection's limit, or a client that stops reading could fail the calls of others. */
+  #count(bytes: number): void {
+    if (this.memory === undefined) this.channel.queuedBytes += bytes
+    else this.memory.charge(bytes)
   }
 
   #isWritable(): boolean {
@@ -109,7 +117,7 @@ export class MessageSender {
       const end = Math.min(this.#sentBytes + FRAGMENT_BYTES_MAX, message.length)
       const fragment = message.length <= FRAGMENT_BYTES_MAX ? message : message.subarray(this.#sentBytes, end)
       this.#credit -= fragment.length + MESSAGE_COST_BYTES
-      this.channel.queuedBytes -= fragment.length
+      this.#count(-fragment.length)
       this.channel.sendMessage(this.id, fragment, end < message.length)
       this.#sentBytes = end < message.length ? end : 0
       if (this.#sentBytes === 0) done++

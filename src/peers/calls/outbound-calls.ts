@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { FrameKind } from '../frames/frame.js'
 import type { ParsedFrame } from '../frames/index.js'
@@ -24,7 +25,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     }
     const id = ++this.#lastId
     const { path, context = 'default', caller = '' } = request
-    const call = new OutboundCall(this, id, listener)
+    const call = new OutboundCall(this, id, listener, request.memory)
     this.calls.set(id, call)
     const bytesMax = OPEN_HEAD_BYTES + 3 * (path.length + context.length + caller.length)
     const writer = this.batch.begin(FrameKind.callOpen, bytesMax)
@@ -95,11 +96,12 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   constructor(
     private readonly channel: OutboundCalls,
     private readonly id: number,
-    private readonly listener: NodeCallListener
+    private readonly listener: NodeCallListener,
+    memory: Reservation | undefined
   ) {
     this.#openedAt = channel.writes
-    this.sender = new MessageSender(channel, id, this)
-    this.receiver = new MessageReceiver(channel, id, this)
+    this.sender = new MessageSender(channel, id, this, memory)
+    this.receiver = new MessageReceiver(channel, id, this, memory)
   }
 
   write(message: Buffer): boolean {

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
 import type { CallRights } from '../../wire/index.js'
 
@@ -23,6 +24,10 @@ export abstract class CallDecorator<Call extends ServerCall> implements ServerCa
 
   get peer(): string {
     return this.call.peer
+  }
+
+  get memory(): Reservation {
+    return this.call.memory
   }
 
   get cancelled(): boolean {

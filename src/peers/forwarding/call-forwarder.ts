@@ -1,14 +1,12 @@
-import { counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
+import { AdmissionControl, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
 import type { GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
-import { MemoryQuota } from '../../wire/grpc/index.js'
+import { CALL_LIMITS } from '../calls/call-channel.js'
 import type { ForwardingOptions, ForwardingState } from './forwarding-state.js'
 import { retryableClientStream } from './retryable-stream.js'
 import { retryableUnary } from './retryable-unary.js'
 import { RouteWatcher } from './route-watcher.js'
 import { routedStream } from './routed-stream.js'
 import { ProxiedStreams } from './stream-proxy.js'
-
-const RETRY_BUFFER_BYTES_MAX = 256 * 1024 * 1024
 
 /**
  * Lets clients call a service on any node. Each call is routed to the node that serves it, which may be the local node. Calls from peers
@@ -20,7 +18,10 @@ export class CallForwarder implements MetricsSource {
   constructor(options: ForwardingOptions) {
     this.#context = {
       ...options,
-      retryBuffer: new MemoryQuota(options.retryBufferBytesMax ?? RETRY_BUFFER_BYTES_MAX),
+      slots: (options.admission ?? new AdmissionControl()).slots({
+        name: 'forwarded calls',
+        max: CALL_LIMITS.callsMax
+      }),
       watcher: new RouteWatcher(options.routes),
       proxied: new ProxiedStreams(),
       counts: { sent: 0, retried: 0, waiting: 0 }
@@ -38,7 +39,7 @@ export class CallForwarder implements MetricsSource {
   }
 
   *measurements(): Iterable<Measurement> {
-    const { retryBuffer, counts } = this.#context
+    const { counts } = this.#context
     yield counter('myelin.forwarding.calls', 'Calls forwarded to the node that serves them', counts.sent)
     yield counter(
       'myelin.forwarding.repeated',
@@ -46,13 +47,6 @@ export class CallForwarder implements MetricsSource {
       counts.retried
     )
     yield gauge('myelin.forwarding.waiting', 'Calls waiting for a leader', counts.waiting)
-    yield gauge(
-      'myelin.forwarding.kept',
-      'Bytes of requests buffered for retries',
-      retryBuffer.usedBytes,
-      {},
-      'bytes'
-    )
   }
 
   #routed(method: GrpcMethod): GrpcMethod {

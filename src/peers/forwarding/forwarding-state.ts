@@ -1,5 +1,5 @@
-import type { Clock } from '../../kernel/index.js'
-import type { MemoryQuota, RouteResolver } from '../../wire/grpc/index.js'
+import type { AdmissionControl, Clock, SharedResource } from '../../kernel/index.js'
+import type { RouteResolver } from '../../wire/grpc/index.js'
 import type { NodeCalls } from '../node-calls.js'
 import type { RouteWatcher } from './route-watcher.js'
 import type { ProxiedStreams } from './stream-proxy.js'
@@ -10,14 +10,13 @@ export interface ForwardingOptions {
   readonly clock: Clock
   /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
-  /** Maximum total size of the requests that are buffered for retries. */
-  readonly retryBufferBytesMax?: number
+  readonly admission?: AdmissionControl
 }
 
 /** State shared by all forwarded calls. */
 export interface ForwardingState extends ForwardingOptions {
-  /** Limits the memory used by forwarded requests. Each request is retained for a possible retry until its response arrives. */
-  readonly retryBuffer: MemoryQuota
+  /** The calls that are open on other nodes. A peer connection carries a limited number, which one context must not use up. */
+  readonly slots: SharedResource
   readonly watcher: RouteWatcher
   readonly proxied: ProxiedStreams
   readonly counts: ForwardingCounts

@@ -11,6 +11,10 @@ export class ObservedStream extends CallDecorator<StreamCall> implements StreamC
     super(call)
   }
 
+  get unsentBytes(): number | undefined {
+    return this.call.unsentBytes
+  }
+
   write(message: Buffer): boolean {
     this.finalResponses?.note(message)
     return this.call.write(message)

@@ -1,7 +1,8 @@
 import type { ServerCall } from '../../wire/grpc/index.js'
-import { encodeCaller, ServerError } from '../../wire/index.js'
+import { overloadError, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
 import { CallDecorator } from './call-decorator.js'
+import { forwardCall } from './forward-call.js'
 import {
   isConnectionFailure,
   isLeadershipError,
@@ -16,7 +17,7 @@ import type { TargetResolver } from './target-resolver.js'
 
 /** Calls larger than this use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
-/** Charged to the retry buffer for each message, so that the number of empty messages is bounded too. */
+/** Charged for each retained message, so that the number of empty messages is bounded too. */
 const MESSAGE_OVERHEAD_BYTES = 128
 
 /**
@@ -65,17 +66,15 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     else this.#send(node)
   }
 
-  /** Charges messages to the retry buffer. If it is full, fails the call and returns false. */
+  /** Charges messages that are retained for a retry. If they do not fit, fails the call and returns false. */
   protected retain(messages: readonly Buffer[]): boolean {
-    const { retryBuffer } = this.#forwarding
     let bytes = messages.length * MESSAGE_OVERHEAD_BYTES
     for (const message of messages) bytes += message.length
-    if (retryBuffer.tryAcquire(this.peer, bytes)) {
+    if (this.memory.tryCharge(bytes)) {
       this.#retainedBytes += bytes
       return true
     }
-    const reason = `${retryBuffer.usedBytes} bytes of requests are already waiting for other nodes; retry later`
-    this.finish(new ServerError('AXONIQ-1900', reason))
+    this.finish(overloadError(this.memory, bytes))
     return false
   }
 
@@ -90,7 +89,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     this.#isEnded = true
     this.#remote?.cancel()
     this.#remote = undefined
-    this.#forwarding.retryBuffer.release(this.peer, this.#retainedBytes)
+    this.memory.release(this.#retainedBytes)
     this.#retainedBytes = 0
   }
 
@@ -104,8 +103,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
 
   #send(node: string): void {
     if (!this.#ensureRetained()) return
-    const { calls, counts } = this.#forwarding
-    const { path, context, messages } = this
+    const { messages } = this
     const lane = this.#retainedBytes > SMALL_BYTES ? 'data' : 'messages'
     let written = 0
     const isCurrent = () => this.#remote === remote
@@ -113,9 +111,10 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
       while (written < messages.length) if (!remote.write(messages[written++]!)) return
       if (isCurrent()) remote.end()
     }
-    const remote = calls.open(
-      node,
-      { path, context, lane, caller: encodeCaller(this) },
+    const remote = forwardCall(
+      this.#forwarding,
+      this,
+      { node, lane },
       {
         onMessage: response => {
           if (isCurrent()) this.#onResponse(response)
@@ -129,7 +128,6 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
         onDrain: write
       }
     )
-    counts.sent++
     this.#remote = remote
     write()
   }
@@ -168,7 +166,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     else this.#scheduleRetry(node, error)
   }
 
-  /** Charges the call's messages to the retry buffer, unless they were charged on arrival. Returns false if the buffer is full. */
+  /** Charges the call's messages, unless they were charged on arrival. Returns false if they do not fit. */
   #ensureRetained(): boolean {
     return this.#retainedBytes > 0 || this.retain(this.messages)
   }

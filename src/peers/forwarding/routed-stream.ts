@@ -1,5 +1,6 @@
 import type { CallRoute, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
-import { encodeCaller, type ServerError } from '../../wire/index.js'
+import type { ServerError } from '../../wire/index.js'
+import { forwardCall } from './forward-call.js'
 import {
   isConnectionFailure,
   isSafeToRetry,
@@ -95,13 +96,9 @@ class RoutedStream implements StreamListener {
   }
 
   #proxy(node: string, call: StreamCall): StreamProxy {
-    const { calls, counts } = this.search.forwarding
-    const { path, context } = call
-    counts.sent++
     const proxy: StreamProxy = new StreamProxy({
       call,
-      open: listener =>
-        calls.open(node, { path, context, lane: 'data', caller: encodeCaller(call) }, listener),
+      open: listener => forwardCall(this.search.forwarding, call, { node, lane: 'data' }, listener),
       failed: (error, isUnprocessed) => {
         const mayRetry = this.method.kind === 'serverStream' && !proxy.hasResponded
         if (mayRetry && (isConnectionFailure(error) || isSafeToRetry(error, isUnprocessed)))

@@ -1,7 +1,6 @@
 export { ERROR_CODE_TRAILER, toCallStatus } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { type LocalCaller, LocalCalls, RestRouteFactory } from './local-calls.js'
-export { MemoryQuota } from './memory-quota.js'
 export { listStreamMethod, unaryMethod } from './methods.js'
 export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {

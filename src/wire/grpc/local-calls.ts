@@ -1,4 +1,4 @@
-import { token } from '../../kernel/index.js'
+import { type Reservation, token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { HttpRoute } from '../http/http-routes.js'
 
@@ -8,6 +8,8 @@ export interface LocalCaller {
   readonly rights: CallRights
   /** Network address of the caller. */
   readonly from: string
+  /** The call's memory is charged to the owner of this reservation. */
+  readonly memory: Reservation
   /** Cancels the call. The response iterator then ends without an error. */
   readonly signal: AbortSignal
 }

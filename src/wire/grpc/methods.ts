@@ -1,3 +1,5 @@
+import type { Loan } from '../../kernel/index.js'
+import { overloadError } from '../admission.js'
 import type {
   GrpcMethod,
   ServerCall,
@@ -10,23 +12,61 @@ import type {
 
 type MethodOptions = Pick<GrpcMethod, 'anyContext' | 'place' | 'operation'>
 
+interface UnaryOptions extends MethodOptions {
+  /** Set if the handler may load much more than it receives. Calls then wait until this many bytes can be borrowed. */
+  readonly readBytesMax?: number | undefined
+}
+
+type UnaryHandler = (request: Buffer, call: UnaryCall) => Buffer | Promise<Buffer>
 type ListHandler = (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>
 
-/** Creates a unary method from a handler that returns the reply. If the handler throws, the call fails with that error. */
+/**
+ * Creates a unary method from a handler that returns the reply. If the handler throws, the call fails with that error. The request is
+ * charged to the caller until the handler has finished, even if the call is cancelled, and is refused with AXONIQ-1900 if it does not fit.
+ */
 export function unaryMethod(
   path: string,
-  handler: (request: Buffer, call: UnaryCall) => Buffer | Promise<Buffer>,
-  options: MethodOptions = {}
+  handler: UnaryHandler,
+  { readBytesMax, ...options }: UnaryOptions = {}
 ): UnaryMethod {
   return {
     ...options,
     kind: 'unary',
     path,
     handle(request, call) {
-      const reply = handler(request, call)
-      if (Buffer.isBuffer(reply)) call.reply(reply)
-      else reply.then(message => call.reply(message)).catch((error: unknown) => call.fail(error))
+      if (!call.memory.fits(request.length)) throw overloadError(call.memory, request.length)
+      const memory = call.memory.fork()
+      // The call's own reservation closes when the client cancels, but the handler still refers to the call.
+      memory.charge(request.length + HANDLER_BYTES)
+      let loan: Loan | undefined
+      const release = () => {
+        loan?.repay()
+        memory.close()
+      }
+      const run = () => void respond(handler, request, call, release)
+      if (readBytesMax !== undefined) loan = call.memory.borrow(readBytesMax, run)
+      if (loan === undefined || loan.isGranted) run()
+      else call.onCancel(() => loan.isGranted || release())
     }
+  }
+}
+
+/** Estimated memory of a running handler. */
+const HANDLER_BYTES = 1024
+
+async function respond(
+  handler: UnaryHandler,
+  request: Buffer,
+  call: UnaryCall,
+  release: () => void
+): Promise<void> {
+  try {
+    const reply = handler(request, call)
+    call.reply(Buffer.isBuffer(reply) ? reply : await reply)
+  } catch (error) {
+    call.fail(error)
+  } finally {
+    release()
   }
 }
 
@@ -52,6 +92,8 @@ class ListResponder implements StreamListener {
     Promise.resolve(this.handler(request, call))
       .then(messages => {
         if (call.cancelled) return
+        // The messages of an array exist already, whereas a generator creates each one when it is sent.
+        if (Array.isArray(messages)) for (const { length } of messages as Buffer[]) call.memory.charge(length)
         this.#messages = messages[Symbol.iterator]()
         this.onDrain()
       })

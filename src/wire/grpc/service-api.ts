@@ -1,4 +1,4 @@
-import { token } from '../../kernel/index.js'
+import { type Reservation, token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { ServerError } from '../server-error.js'
@@ -23,6 +23,11 @@ export interface ServerCall {
   readonly rights: CallRights
   /** Network address of the caller, for logging. */
   readonly peer: string
+  /**
+   * The memory that this call holds. The transport charges incomplete and unsent messages, and a service charges whatever it retains for the
+   * call. Everything is released when the call closes, so use `fork` for memory that may outlive it.
+   */
+  readonly memory: Reservation
   /** Whether the caller has cancelled or the connection was lost. Later writes are discarded. */
   readonly cancelled: boolean
   /** Fails the call with the code of a `ServerError`, or with AXONIQ-0001 for any other error. No effect after `end` or `fail`. */
@@ -40,8 +45,6 @@ export interface StreamCall extends ServerCall {
   write(message: Buffer): boolean
   /** Bytes written but not yet sent, if known. For a forwarded call, this covers all calls on the same peer connection. */
   readonly unsentBytes?: number | undefined
-  /** Charges `bytes` to the connection's memory budget, for data that the service retains for this call. A negative value releases them. */
-  occupy?(bytes: number): void
   /** Completes the call with status OK. */
   end(): void
   /** Stops delivering messages until `resume`, so that HTTP/2 flow control applies backpressure to the caller. */
@@ -74,6 +77,7 @@ interface MethodBase {
 
 export interface UnaryMethod extends MethodBase {
   readonly kind: 'unary'
+  /** Serves a call. The handler must charge the request's memory for as long as it retains it, as `unaryMethod` does. */
   handle(request: Buffer, call: UnaryCall): void
 }
 
@@ -88,6 +92,8 @@ export interface StreamMethod extends MethodBase {
   refuseSize?(messages: number, bytes: number): ServerError | undefined
   /** Makes a client stream retryable when its outcome is unknown. Called when the client's call arrives. */
   repeatable?(call: ServerCall): IdempotentRetry
+  /** Set if the service charges a server stream's request itself. Otherwise it is charged to the call, until the call closes. */
+  readonly chargesRequest?: boolean
   /** Whether the response stream is unbounded. Such a stream fails when its route changes, so that the client reopens it. */
   readonly isEndless?: boolean
   /** Creates a tracker for the final responses of an unbounded stream. Called once per call, on the node that the client connected to. */

@@ -1,4 +1,4 @@
-import { token } from '../../kernel/index.js'
+import { type Reservation, token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { RouteDescription } from './route-description.js'
@@ -63,6 +63,8 @@ export interface HttpRequest {
   readonly rights: CallRights
   /** The caller's IP address. */
   readonly from: string
+  /** The memory that the request holds, including its body and its unsent response. Charge anything large that the handler retains. */
+  readonly memory: Reservation
   /** Aborted when the response is complete, the caller disconnects or loses its permission, or the server stops. */
   readonly signal: AbortSignal
   /** The body, at most 1 MiB of UTF-8. Empty if there is none. */

@@ -3,7 +3,6 @@ import { FloodGuard } from './flood-guard.js'
 import { type Frame, FrameReader } from './frame-reader.js'
 import { type BufferPool, type ByteSink, FrameWriter } from './frame-writer.js'
 import { KeepaliveMonitor, type KeepaliveOptions } from './keepalive-monitor.js'
-import type { MemoryConsumer } from './memory-budget.js'
 import {
   ConnectionError,
   Flag,
@@ -35,7 +34,7 @@ const TINY_WINDOW_BYTES = 64
  * The server side of one HTTP/2 connection (RFC 9113). It performs no I/O and has no timers: the owner of the socket drives it by calling
  * `receive`, `flush`, `sent`, `tick` and `lost`.
  */
-export class Http2Connection implements MemoryConsumer {
+export class Http2Connection {
   readonly scheduler: SendScheduler
   readonly #reader = new FrameReader()
   readonly #output: FrameWriter
@@ -58,9 +57,8 @@ export class Http2Connection implements MemoryConsumer {
     this.#output = new FrameWriter(sink, options.buffers)
     this.scheduler = new SendScheduler(this.#output, limits.unsentBytesMax, limits.streamBufferBytes)
     this.#floodGuard = new FloodGuard(nowMs)
-    this.#streams = new StreamManager(handler, options, this.scheduler, this.#floodGuard)
+    this.#streams = new StreamManager(handler, options, this.scheduler, this.#floodGuard, () => this.#evict())
     this.#liveness = new KeepaliveMonitor(options, nowMs())
-    options.memory.consumers.add(this)
     writeSettings(this.#output, limits)
     this.#output.uint32Frame(FrameType.WINDOW_UPDATE, 0, limits.connectionWindowBytes - INITIAL_WINDOW_BYTES)
   }
@@ -73,12 +71,8 @@ export class Http2Connection implements MemoryConsumer {
     return this.#streams.streams.size
   }
 
-  get memoryBytes(): number {
-    return this.#streams.memoryBytes
-  }
-
   /** Closes the connection with ENHANCE_YOUR_CALM to free its memory. */
-  evict(): void {
+  #evict(): void {
     const message = 'open calls and unread responses use too much memory'
     if (!this.#isClosed) this.#fail(new ConnectionError(Http2ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
@@ -111,7 +105,6 @@ export class Http2Connection implements MemoryConsumer {
 
   /** Reports that the socket has closed. All open streams are aborted. */
   onSocketClosed(): void {
-    this.options.memory.consumers.delete(this)
     this.#isClosed = true
     this.#streams.end()
   }

@@ -7,7 +7,7 @@ import type { FloodKind } from './limits.js'
  * - `unread`: the client stopped reading acknowledgments.
  * - `greeting`: the client did not send the connection preface in time.
  * - `silence`: the client did not acknowledge a keepalive PING.
- * - `memory`: the connection was the largest consumer when the memory budget was exhausted.
+ * - `memory`: the node evicted a call whose response the client was not reading.
  */
 export type ConnectionCloseReason =
   | FloodKind
@@ -19,7 +19,7 @@ export type ConnectionCloseReason =
   | 'memory'
 
 /** Why a request was rejected. The values are metric labels. */
-export type RefusalReason = 'tooMany' | 'memory' | 'malformed' | 'headers'
+export type RefusalReason = 'tooMany' | 'malformed' | 'headers'
 
 /** Metric counters shared by all connections of a server. */
 export class Http2Counters {
@@ -35,5 +35,5 @@ export class Http2Counters {
     silence: 0,
     memory: 0
   }
-  readonly refused: Record<RefusalReason, number> = { tooMany: 0, memory: 0, malformed: 0, headers: 0 }
+  readonly refused: Record<RefusalReason, number> = { tooMany: 0, malformed: 0, headers: 0 }
 }

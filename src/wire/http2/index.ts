@@ -8,13 +8,10 @@ export { GrpcStatusError } from './grpc/grpc-status-error.js'
 export {
   MessageDeframer,
   type MessageSink,
-  reassemblyLimitError,
   retainableSlice
 } from './grpc/message-deframer.js'
-export { ReassemblyBudget } from './grpc/reassembly-budget.js'
 export type { CallListener, TransportCall } from './grpc/transport-call.js'
 export { DEFAULT_LIMITS, type Http2Limits } from './limits.js'
-export { MemoryBudget } from './memory-budget.js'
 export type { RequestHead } from './request-head.js'
 export type { Http2Stream } from './stream.js'
 export type { RequestHandler } from './stream-manager.js'

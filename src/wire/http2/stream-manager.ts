@@ -1,9 +1,9 @@
+import type { Owner, SharedResource } from '../../kernel/index.js'
 import type { Http2Counters, RefusalReason } from './counters.js'
 import type { FloodGuard } from './flood-guard.js'
 import type { Frame } from './frame-reader.js'
 import { HeaderBlockAssembler } from './header-block-assembler.js'
 import type { Http2Limits } from './limits.js'
-import type { MemoryBudget } from './memory-budget.js'
 import { ConnectionError, Flag, FrameType, Http2ErrorCode, protocolError } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import type { RequestHead } from './request-head.js'
@@ -20,13 +20,17 @@ export interface StreamManagerOptions {
   readonly limits: Http2Limits
   /** Shared by all connections of a server. */
   readonly counters: Http2Counters
-  readonly memory: MemoryBudget
+  readonly memory: SharedResource
+  /** The owner of a new stream's memory, until the request handler transfers it to the authenticated caller. */
+  readonly owner: Owner
 }
 
 /** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
 const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
 /** Number of streams remembered after the client closes them. A frame on one is an error; on other closed streams it is ignored. */
 const ENDED_MAX = 32
+/** Estimated memory of an open stream and its call, excluding the headers. */
+const STREAM_BYTES = 2048
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
 export class StreamManager implements Http2StreamOwner {
@@ -34,8 +38,6 @@ export class StreamManager implements Http2StreamOwner {
   /** After GOAWAY, streams with a higher identifier are refused (RFC 9113 §6.8). */
   lastIdMax = 2 ** 31 - 1
   lastId = 0
-  /** Bytes that this connection has charged to the `MemoryBudget`. */
-  memoryBytes = 0
   readonly #received: ReceiveWindow
   #heldBytes = 0
   /** Number of closed streams whose handlers are still running. */
@@ -51,7 +53,8 @@ export class StreamManager implements Http2StreamOwner {
     private readonly handler: RequestHandler,
     private readonly options: StreamManagerOptions,
     readonly scheduler: SendScheduler,
-    private readonly floodGuard: FloodGuard
+    private readonly floodGuard: FloodGuard,
+    readonly evict: () => void
   ) {
     const { limits } = options
     this.#received = new ReceiveWindow(limits.connectionWindowBytes)
@@ -96,10 +99,7 @@ export class StreamManager implements Http2StreamOwner {
     if (stream === undefined) this.#onClosedStream(streamId)
     else if (stream.hasEnded) this.#streamError(stream, Http2ErrorCode.STREAM_CLOSED)
     else if (!stream.received.consume(to - from)) this.#streamError(stream, Http2ErrorCode.FLOW_CONTROL_ERROR)
-    else if (!stream.hasReceivedData && this.options.memory.isExhausted(this.memoryBytes))
-      this.#refuseForMemory(stream)
     else {
-      stream.hasReceivedData = true
       stream.hasEnded = hasEnded
       if (this.#to > this.#from) this.#deliver(stream, bytes)
       else if (!hasEnded) this.floodGuard.charge('idleFrames')
@@ -152,18 +152,8 @@ export class StreamManager implements Http2StreamOwner {
   onStreamClosed(stream: Http2Stream): void {
     this.streams.delete(stream.id)
     this.#heldBytes -= stream.heldBytes
-    this.memoryBytes -= stream.memoryBytes
-    this.options.memory.change(-stream.memoryBytes)
     // This stream may have exhausted the connection window. No further frame would then arrive to trigger an update, so send one now.
     if (stream.heldBytes > 0) this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
-  }
-
-  onMemoryChange(stream: Http2Stream, changeBytes: number): boolean {
-    const { memory } = this.options
-    stream.memoryBytes += changeBytes
-    this.memoryBytes += changeBytes
-    memory.change(changeBytes)
-    return !memory.isExhausted(this.memoryBytes)
   }
 
   onHeldBytesChange(stream: Http2Stream, changeBytes: number): void {
@@ -218,7 +208,7 @@ export class StreamManager implements Http2StreamOwner {
   }
 
   #admit(streamId: number, headers: DecodedHeaders, hasEnded: boolean): Http2Stream | undefined {
-    const { limits, memory } = this.options
+    const { limits, memory, owner } = this.options
     if (headers === 'tooLarge') {
       this.#reject(streamId, 'headers')
       this.scheduler.headers(streamId, Flag.END_HEADERS | Flag.END_STREAM, HEADERS_TOO_LARGE)
@@ -229,12 +219,11 @@ export class StreamManager implements Http2StreamOwner {
     if (streamId > this.lastIdMax) return this.reset(streamId, Http2ErrorCode.REFUSED_STREAM)
     if (this.streams.size + this.#abandoned >= limits.streamsMax)
       return this.#reject(streamId, 'tooMany', Http2ErrorCode.REFUSED_STREAM)
-    const memoryBytes = memory.admit(headers.bytes, this.memoryBytes)
-    if (memoryBytes === 0) return this.#reject(streamId, 'memory', Http2ErrorCode.REFUSED_STREAM)
-    this.memoryBytes += memoryBytes
-    const stream = new Http2Stream(streamId, this, limits.streamWindowBytes)
+    const stream = new Http2Stream(streamId, this, limits.streamWindowBytes, memory.reserve(owner))
+    // The caller is not known yet. If this could be refused, unauthenticated clients could lock everyone out.
+    stream.memory.charge(STREAM_BYTES + headers.bytes)
+    stream.memory.onEvict(this.evict)
     stream.expectedBytes = headers.contentLength
-    stream.memoryBytes = memoryBytes
     this.streams.set(streamId, stream)
     return stream
   }
@@ -266,12 +255,6 @@ export class StreamManager implements Http2StreamOwner {
   #streamError(stream: Http2Stream, code: Http2ErrorCode): void {
     this.floodGuard.charge('resets')
     this.reset(stream.id, code)
-    stream.abort()
-  }
-
-  /** Refuses a stream because memory ran out after its headers arrived. None of its body was processed, so the client can safely retry. */
-  #refuseForMemory(stream: Http2Stream): void {
-    this.#reject(stream.id, 'memory', Http2ErrorCode.REFUSED_STREAM)
     stream.abort()
   }
 

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { FieldBlock } from './hpack/encoder-table.js'
 import { Flag, FRAME_BYTES_MAX, FrameType, Http2ErrorCode, WINDOW_BYTES_MAX } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
@@ -24,8 +25,8 @@ export interface Http2StreamOwner {
   readonly scheduler: SendScheduler
   /** Called when the stream has closed on both sides or was reset. */
   onStreamClosed(stream: Http2Stream): void
-  /** Reports a change in the stream's memory use. Returns false if the memory budget is exhausted and the writer must wait. */
-  onMemoryChange(stream: Http2Stream, changeBytes: number): boolean
+  /** Closes the connection to free its memory. */
+  evict(): void
   /** Reports a change in the number of received bytes that are buffered for a paused listener. */
   onHeldBytesChange(stream: Http2Stream, changeBytes: number): void
   reset(streamId: number, code: Http2ErrorCode): void
@@ -47,9 +48,6 @@ export class Http2Stream implements SchedulableStream {
   /** Body bytes still expected according to `content-length`, or -1 if that header is absent. */
   expectedBytes = -1
   heldBytes = 0
-  hasReceivedData = false
-  /** Bytes that this stream has charged to the `MemoryBudget`. */
-  memoryBytes = 0
   /** Whether any of the response has been sent. */
   hasResponded = false
   readonly #scheduler: SendScheduler
@@ -62,7 +60,9 @@ export class Http2Stream implements SchedulableStream {
   constructor(
     readonly id: number,
     private readonly owner: Http2StreamOwner,
-    windowBytes: number
+    windowBytes: number,
+    /** The memory of the request and its unsent response. It is released when the stream closes. */
+    readonly memory: Reservation
   ) {
     this.#scheduler = owner.scheduler
     this.sendWindowBytes = owner.scheduler.streamWindowBytes
@@ -99,11 +99,11 @@ export class Http2Stream implements SchedulableStream {
     this.#queue ??= new SendQueue()
     this.#queue.add(head)
     this.#queue.add(body)
-    const hasCapacity = this.owner.onMemoryChange(this, length)
+    this.memory.charge(length)
     scheduler.enqueue(this)
     // Once a write has returned false, every write returns false until `onDrain`, even if space frees up in the meantime.
     this.#isDrainAwaited ||=
-      this.queuedBytes >= scheduler.streamBufferBytes || (!hasCapacity && this.queuedBytes > 0)
+      this.queuedBytes >= scheduler.streamBufferBytes || (this.queuedBytes > 0 && !this.memory.fits(0))
     return !this.#isDrainAwaited
   }
 
@@ -118,9 +118,9 @@ export class Http2Stream implements SchedulableStream {
     }
   }
 
-  /** Charges memory that the listener retains to the budget. The charge is released when the stream closes. */
-  occupy(bytes: number): void {
-    if (!this.isClosed) this.owner.onMemoryChange(this, bytes)
+  /** Closes the whole connection if this stream is still open, because its client is not reading the response. */
+  evict(): void {
+    if (!this.isClosed) this.owner.evict()
   }
 
   /** Sets the number of received bytes that are buffered for a paused listener. They are withheld from the client's window. */
@@ -169,7 +169,7 @@ export class Http2Stream implements SchedulableStream {
       if (length <= 0) return false
       const at = this.#beginData(length)
       queue.take(scheduler.output.bytes, at, length)
-      this.owner.onMemoryChange(this, -length)
+      this.memory.release(length)
       this.#notifyDrain(queue)
       if (queue.bytes > 0) return true
     }
@@ -213,6 +213,7 @@ export class Http2Stream implements SchedulableStream {
     this.isClosed = true
     this.#queue = undefined
     this.#scheduler.remove(this)
+    this.memory.close()
     this.owner.onStreamClosed(this)
   }
 }

@@ -14,6 +14,7 @@ import {
   CreateStreamResponse
 } from '../../../src/wire/generated/persistent-streams.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { DcbPort } from '../../support/dcb-port.js'
 import { streamProperties, WORK_DONE } from '../../support/stream-client.js'
 import { event } from '../store-fixture.js'
@@ -106,25 +107,26 @@ t.test('a client that stops reading receives one batch and does not block other 
   t.equal(stalled.events.length + length, 3000)
 })
 
-t.test('the streams on a connection share a limited number of slots for a large event', async t => {
+t.test('the streams of a client that has no memory left wait, and continue once it has', async t => {
   const fixture = await StreamFixture.open()
+  const { memory } = smallAdmission(64 * MIB, fixture.member.clock)
   const clients = []
-  for (const id of range(0, 20).map(String)) {
+  for (const id of ['a', 'b', 'c']) {
     await fixture.streams.create(id, streamProperties())
-    clients.push(await fixture.connect({ id }))
+    const client = await fixture.connect({ id })
+    client.call.memory = memory.reserve(testOwner(id === 'c' ? 'other' : 'full'))
+    clients.push(client)
   }
-  for (const { call } of clients) call.isReading = false
+  const held = memory.reserve(testOwner('full'))
+  exhaust(held)
   await fixture.member.store.feature(aggregateFeature).append([event('a', 0, 0, 'x'.repeat(600_000))])
   await runPendingWork()
-  const served = clients.filter(({ events }) => events.length > 0)
-  t.equal(served.length, 16)
-  await fixture.streams.reset('19', TAIL)
+  t.same([clients.map(({ events }) => events.length), memory.waiting], [[0, 0, 1], 2])
+  clients[0]!.call.cancel()
+  t.equal(memory.waiting, 1, 'a closed stream stops waiting')
+  held.close()
   await runPendingWork()
-  t.equal(fixture.readLimits.streamedEvents.waiting, 3, 'a stream that lost its segment stops waiting')
-  served[0]!.call.cancel()
-  served[1]!.call.drain()
-  await runPendingWork()
-  t.equal(clients.flatMap(({ events }) => events).length, 18)
+  t.same([clients.map(({ events }) => events.length), memory.used], [[0, 1, 1], 0])
 })
 
 t.test('a stream skips the events that retention has deleted', async t => {
@@ -145,7 +147,7 @@ t.test('a stream skips the events that retention has deleted', async t => {
 t.test('the service creates a stream once, and stores the last acknowledgements before shutdown', async t => {
   const fixture = await StreamFixture.open({}, { bufferMs: 60_000 })
   const { eventStore, clock } = fixture.member
-  const service = streamService(eventStore, { clock, readLimits: fixture.readLimits })
+  const service = streamService(eventStore, { clock })
   const request = encodeMessage(CreateStreamRequest, {
     streamId: 'new',
     initializationProperties: streamProperties()

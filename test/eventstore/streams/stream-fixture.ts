@@ -1,5 +1,4 @@
 import { setImmediate } from 'node:timers/promises'
-import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/features/streams/stream-options.js'
 import { STREAM_FEATURE_VERSION } from '../../../src/eventstore/features/streams/stream-state.js'
@@ -28,8 +27,6 @@ export async function runPendingWork(ticks = 60): Promise<void> {
 
 /** A leader with a manual clock and the stream "s". */
 export class StreamFixture {
-  readonly readLimits = new ReadLimits()
-
   private constructor(readonly member: Member) {}
 
   static async open(
@@ -78,7 +75,7 @@ export class StreamFixture {
   }
 
   async connect({ id = 's', permits = 10_000 } = {}): Promise<StreamClient & { call: Caller }> {
-    const client = connectTo(this.member.store, id, { permits, readLimits: this.readLimits })
+    const client = connectTo(this.member.store, id, { permits })
     await runPendingWork()
     return client
   }
@@ -87,9 +84,9 @@ export class StreamFixture {
 export function connectTo(
   store: ContextStore,
   id: string,
-  { permits = 10_000, readLimits = new ReadLimits() } = {}
+  { permits = 10_000 } = {}
 ): StreamClient & { call: Caller } {
-  const call = new Caller('', opened => new OpenStreamCall(opened, store, readLimits))
+  const call = new Caller('', opened => new OpenStreamCall(opened, store))
   const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
   call.write = signal => {
     client.receive(signal)

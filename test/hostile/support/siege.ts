@@ -4,6 +4,9 @@ import { describeLatencies, type Latencies, measureLatencies } from './latency.j
 import { mebibytes, pause, ServerMonitor } from './server-monitor.js'
 import { WellBehavedClient } from './well-behaved-client.js'
 
+/** The memory that is charged for the well-behaved client and the request for the metrics. */
+const IDLE_BYTES_MAX = 100_000
+
 const RETRY_TIMEOUT_MS = 10_000
 
 /** A server and a well-behaved client, with measurements of memory and latency before, during and after an attack. */
@@ -62,6 +65,10 @@ export class Siege {
     const { t, watch, server } = this
     t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no attacker call is left open')
     t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no attacker connection is left open')
+    t.ok(
+      (await watch.settled('myelin_admission_memory_bytes', IDLE_BYTES_MAX)) <= IDLE_BYTES_MAX,
+      'no memory is still charged'
+    )
     for (const gauge of gauges) t.equal(await watch.settled(gauge, 0), 0, `${gauge} is 0`)
     await pause(1_000)
     watch.read()

@@ -91,7 +91,6 @@ t.test('callers on another node get the same error codes as callers on the same 
       timeoutMs: 300_000,
       scanIntervalMs: 5000,
       inProgressMax: 8,
-      heldBytesMax: 256 * 1024 * 1024,
       inProgressPerContextMax: 8,
       waitingMax: 2
     }

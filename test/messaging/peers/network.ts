@@ -1,3 +1,4 @@
+import { unlimitedReservation } from '../../../src/kernel/index.js'
 import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall } from '../../../src/peers/index.js'
 import type { GrpcMethod, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, ServerError } from '../../../src/wire/index.js'
@@ -108,6 +109,7 @@ class Call implements OutgoingCall {
       peer: this.from,
       cancelled: false,
       rights: ALL_RIGHTS,
+      memory: unlimitedReservation(),
       metadata: { get: () => undefined },
       fail
     }

@@ -1,12 +1,17 @@
-import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   AdmissionControl,
+  ManualClock,
+  silentLogger,
+  unlimitedReservation
+} from '../../../src/kernel/index.js'
+import {
   ClientRegistry,
   type HandlerRegistration,
   type OutboundStream,
   type QueryHandlerStream,
   type QueryOptions,
-  QueryRouter
+  QueryRouter,
+  ShutdownGate
 } from '../../../src/messaging/index.js'
 import type { MetaDataValue, ProcessingInstruction } from '../../../src/wire/generated/common.js'
 import {
@@ -21,6 +26,7 @@ import { defaultOptions } from '../fixtures.js'
 
 /** The client side of a stream. Records all messages that it receives. */
 export class FakeStream implements OutboundStream {
+  memory = unlimitedReservation()
   readonly written: Buffer[] = []
   /** Whether writes signal backpressure. */
   hasBackpressure = false
@@ -42,7 +48,7 @@ export class FakeStream implements OutboundStream {
   }
 }
 
-export function queriesWith(changes: Partial<QueryOptions> = {}) {
+export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = new AdmissionControl()) {
   const clock = new ManualClock()
   let ids = 0
   const randomId = () => `id-${++ids}`
@@ -54,7 +60,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}) {
   const handlers = { handlerAdded: record('+'), handlerRemoved: record('-') }
   const queries = new QueryRouter(
     { ...defaultOptions.queries, ...changes },
-    { clock, log: silentLogger, randomId, clients, handlers, admission: new AdmissionControl() }
+    { clock, log: silentLogger, randomId, clients, handlers, admission: new ShutdownGate(), memory }
   )
   return { queries, clock, clients, topology }
 }

@@ -2,6 +2,7 @@ import t from 'tap'
 import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
 import { QueryResponse } from '../../../src/wire/generated/query.js'
 import { decodeMessage, GrpcStatus } from '../../../src/wire/index.js'
+import { exhaust, smallAdmission, testOwner } from '../../support/admission.js'
 import { Handler, queriesWith, queryResponse, Subscriber } from '../query/fixtures.js'
 
 function subscribed(changes = {}, permits = 100) {
@@ -363,11 +364,13 @@ t.test('subscription query statistics', async t => {
 })
 
 t.test('an initial-result request that must wait for a handler counts against the memory limit', async t => {
-  const { queries } = queriesWith({ heldBytesMax: 1000 })
+  const { queries } = queriesWith()
   const handler = new Handler(queries)
   const subscriber = new Subscriber(queries)
+  subscriber.memory = smallAdmission().memory.reserve(testOwner())
   subscriber.subscribe('s1', { numberOfPermits: 10 })
   handler.stream.unsubscribe('find')
-  subscriber.requestInitialResult('s1', { component: 'x'.repeat(2000) })
+  exhaust(subscriber.memory)
+  subscriber.requestInitialResult('s1', { component: 'x'.repeat(200) })
   t.same(subscriber.results, ['initial AXONIQ-1900'])
 })

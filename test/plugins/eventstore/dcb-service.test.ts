@@ -1,9 +1,8 @@
 import t from 'tap'
-import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
 import { SlowCheckMonitor } from '../../../src/eventstore/features/dcb/slow-checks.js'
 import { dcbFeature } from '../../../src/eventstore/index.js'
-import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { ManualClock, silentLogger, systemClock, unlimitedReservation } from '../../../src/kernel/index.js'
 import {
   AddSnapshotRequest,
   Event,
@@ -12,7 +11,7 @@ import {
   SnapshottedSourceEventsResponse,
   SourceEventsResponse
 } from '../../../src/wire/generated/dcb.js'
-import { MemoryQuota, type StreamCall, type StreamMethod } from '../../../src/wire/grpc/index.js'
+import type { StreamCall, StreamMethod } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   encodeMessage,
@@ -25,6 +24,7 @@ import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
 import { InterceptorRejections } from '../../../src/wire/intercept/interceptor-rejections.js'
 import { append, dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../../support/dcb-port.js'
 import { eventually } from '../grpc/fixture.js'
@@ -41,8 +41,7 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
   const { eventStore, store } = await Member.open(
     dcbDisk(undefined, { tags, limits: { eventsMax: 4, transactionBytesMax: 2000 } })
   )
-  const budget = new MemoryQuota(1 << 20)
-  const port = new DcbPort(dcbServiceOf(eventStore, { budget, messageBytesMax: 1000 }))
+  const port = new DcbPort(dcbServiceOf(eventStore, { messageBytesMax: 1000 }))
   await port.call('/Append', appendRequest([ONE]))
   const wide = { from: 0, criteria: [{ tags: ONE.tags }, { names: ['A', 'B'] }] }
   const bare = { ...ONE, tags: [] }
@@ -69,7 +68,7 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
   for (const [method, pattern, ...messages] of refusals)
     await t.rejects(port.call(method, ...messages), pattern, `${method} ${pattern}`)
   t.same(store.state.stateOf(dcbFeature).position, { head: 1, tagChanges: 0 })
-  t.equal(budget.usedBytes, 0)
+  t.equal(port.memory.used, 0)
   await t.resolves(
     port.call(
       '/Append',
@@ -174,15 +173,20 @@ t.test('interceptors can modify and reject appended events, scheduled events and
 })
 
 t.test('idle streams do not block other reads, and the memory for their criteria is bounded', async t => {
-  const readLimits = new ReadLimits()
-  const port = new DcbPort(dcbServiceOf((await Member.open(dcbDisk())).eventStore, { readLimits }))
+  const port = new DcbPort(
+    dcbServiceOf((await Member.open(dcbDisk())).eventStore),
+    smallAdmission(256 * MIB).memory
+  )
   const idle = Array.from({ length: 200 }, () => port.open('/Stream', sourceRequest(ALL)))
   t.equal((await port.call('/Source', sourceRequest(ALL))).length, 1)
   const large = sourceRequest({ from: 0, criteria: [{ names: ['n'.repeat(200_000)] }] })
   const wide = Array.from({ length: 40 }, () => port.open('/Stream', large))
   await t.rejects(port.call('/Source', large), { code: 'AXONIQ-1900' })
-  for (const stream of [...idle, ...wide]) stream.cancel()
-  await eventually(() => readLimits.requests.usedBytes === 0, 'all memory is released')
+  for (const stream of [...idle, ...wide]) {
+    stream.cancel()
+    stream.memory.close()
+  }
+  await eventually(() => port.memory.used === 0, 'all memory is released')
 })
 
 t.test('slow checks are counted, and logged at most every ten seconds', async t => {
@@ -200,7 +204,14 @@ t.test('a stream pauses under backpressure, and continues when the transport dra
   const { store, eventStore, clock } = await Member.open(dcbDisk())
   const method = dcbServiceOf(eventStore).methods.find(({ path }) => path.endsWith('/Stream')) as StreamMethod
   let written = 0
-  const call = { context: 'default', peer: 'client', write: () => ++written < 0, end() {}, fail() {} }
+  const call = {
+    context: 'default',
+    peer: 'client',
+    memory: unlimitedReservation(),
+    write: () => ++written < 0,
+    end() {},
+    fail() {}
+  }
   const listener = method.open(call as unknown as StreamCall)
   const appendOne = () => append(store, [{ id: 'a', name: 'A', tags: [] }])
   const hasWritten = (count: number) => () => {

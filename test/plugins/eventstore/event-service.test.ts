@@ -1,9 +1,9 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
-import { FairLimiter } from '../../../plugins/eventstore/fair-limiter.js'
 import { Event, EventWithToken } from '../../../src/wire/generated/event.js'
 import { decodeMessage, scanEvent } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
+import { MIB } from '../../support/admission.js'
 import {
   activeCalls,
   connect,
@@ -33,20 +33,32 @@ t.test('AppendEvent: a half-close without events succeeds and stores nothing', a
 })
 
 t.test('AppendEvent: a cancel or a broken connection before the half-close stores nothing', async t => {
-  const { client, server, budget } = await serveEvents(t)
+  const { client, server, memory } = await serveEvents(t)
   const { session, socket } = connectWithSocket(t, server.port)
   // Use raw HTTP/2 instead of grpc-js, because Node sends a half-close before it resets a cancelled call.
   const cancelled = request(session, `${EVENT_STORE}/AppendEvent`)
   cancelled.write(frame(event('a', 0)))
-  await eventually(() => budget.usedBytes > 0, 'the event is received')
+  await eventually(
+    () =>
+      server.methods.methods.some(
+        ({ counters }) => counters.active > 0 && counters.messagesReceived === counters.calls
+      ) && memory.used > 0,
+    'the event is received'
+  )
   cancelled.destroy()
-  await eventually(() => budget.usedBytes === 0, 'the cancel releases its memory')
+  await eventually(() => memory.used === 0, 'the cancel releases its memory')
 
   const stream = request(session, `${EVENT_STORE}/AppendEvent`)
   stream.write(frame(event('a', 0)))
-  await eventually(() => budget.usedBytes > 0, 'the event is received')
+  await eventually(
+    () =>
+      server.methods.methods.some(
+        ({ counters }) => counters.active > 0 && counters.messagesReceived === counters.calls
+      ) && memory.used > 0,
+    'the event is received'
+  )
   socket.destroy()
-  await eventually(() => budget.usedBytes === 0, 'the broken connection releases its memory')
+  await eventually(() => memory.used === 0, 'the broken connection releases its memory')
   t.equal(await client.token('GetLastToken'), -1)
   t.same(await client.append([event('a', 0)]), CONFIRMED, 'no reservation remains')
 })
@@ -106,24 +118,24 @@ t.test(
 t.test(
   'AppendEvent: open transactions share a memory limit, and release their share when they end',
   async t => {
-    const { client, budget } = await serveEvents(t, { receiveBytesMax: 2000 })
+    const { client, memory } = await serveEvents(t, { memoryBytesMax: MIB })
     const first = client.openAppend('default', () => {})
-    first.write(event('a', 0, 1000, 'x'.repeat(1500)))
-    await eventually(() => budget.usedBytes > 0, 'the first event is received')
-    const refused = await failureOf(client.append([event('b', 0, 1000, 'x'.repeat(1500))]))
-    t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /Try again/ })
+    first.write(event('a', 0, 1000, 'x'.repeat(300_000)))
+    await eventually(() => memory.used > 300_000, 'the first event is received')
+    const refused = await failureOf(client.append([event('b', 0, 1000, 'x'.repeat(300_000))]))
+    t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /Retry later/ })
     first.cancel()
-    await eventually(() => budget.usedBytes === 0, 'the cancel releases the bytes')
-    t.same(await client.append([event('b', 0, 1000, 'x'.repeat(1500))]), CONFIRMED)
+    await eventually(() => memory.used === 0, 'the cancel releases the bytes')
+    t.same(await client.append([event('b', 0, 1000, 'x'.repeat(300_000))]), CONFIRMED)
     t.match(await failureOf(client.append([event('b', 5)])), { errorCode: 'AXONIQ-2000' })
-    t.equal(budget.usedBytes, 0, 'success and failure also release the bytes')
+    t.equal(memory.used, 0, 'success and failure also release the bytes')
   }
 )
 
 t.test("AppendEvent: one client's open transaction does not block other clients", async t => {
-  const { client, server, budget } = await serveEvents(t, { receiveBytesMax: 20_000 })
-  client.openAppend('default', () => {}).write(event('a', 0, 1000, 'x'.repeat(30_000)))
-  await eventually(() => budget.usedBytes > 20_000, 'the limit is reached')
+  const { client, server, memory } = await serveEvents(t, { memoryBytesMax: MIB })
+  client.openAppend('default', () => {}).write(event('a', 0, 1000, 'x'.repeat(500_000)))
+  await eventually(() => memory.used > 500_000, 'the limit is reached')
   const { messages } = await exchange(connect(t, server.port), `${EVENT_STORE}/AppendEvent`, [event('b', 0)])
   t.same(messages, [CONFIRMED])
 })
@@ -348,19 +360,4 @@ t.test('events of one context are not visible in another', async t => {
   t.equal(await client.highest('a', 'other'), 0)
   t.equal((await client.aggregate({}, 'other')).length, 1)
   t.equal((await client.aggregate({})).length, 3)
-})
-
-t.test('queued reads are served round-robin by caller, and a cancelled one takes no slot', async t => {
-  const limiter = new FairLimiter(1)
-  const begun: string[] = []
-  const tasks = new Map(
-    ['a1', 'a2', 'a3', 'a4', 'b1', 'c1'].map(name => [
-      name,
-      { caller: name[0]!, onGranted: () => begun.push(name) }
-    ])
-  )
-  for (const task of tasks.values()) if (limiter.acquire('default', task)) task.onGranted()
-  limiter.release('default', tasks.get('c1')!)
-  for (const name of begun) limiter.release('default', tasks.get(name)!)
-  t.same([begun, limiter.waiting], [['a1', 'a2', 'b1', 'a3', 'a4'], 0])
 })

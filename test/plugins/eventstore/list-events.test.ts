@@ -1,11 +1,11 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
 import { ListEventsCall } from '../../../plugins/eventstore/list-events.js'
-import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { EventWithToken, GetEventsRequest } from '../../../src/wire/generated/event.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
+import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { testEvent } from '../../support/event-client.js'
 import { activeCalls, eventually } from '../grpc/fixture.js'
 import { EVENT_STORE, failureOf, MESSAGE_BYTES_MAX, serveEvents } from './service-fixture.js'
@@ -142,34 +142,44 @@ t.test('the largest accepted event can be read by a client with the same message
 })
 
 t.test(
-  'ListEvents: streams on one connection share slots for a large event, and none misses an event',
+  'ListEvents: streams on one connection share its memory for a large event, and none misses an event',
   async t => {
     const { client, node } = await serveEvents(t)
     await client.append([10, 600_000, 10].map((bytes, i) => testEvent('a', i, bytes)))
-    const limits = new ReadLimits()
+    const { memory } = smallAdmission(128 * MIB)
     const request = { ...decodeMessage(GetEventsRequest, Buffer.alloc(0)), numberOfPermits: 3 }
     const open = (peer: string) => {
       const tokens: number[] = []
+      const unsent = memory.reserve(testOwner(peer))
       const write = (message: Buffer) => {
+        unsent.charge(message.length)
         tokens.push(decodeMessage(EventWithToken, message).token)
         return message.length < 1000
       }
-      const call = new ListEventsCall({ peer, write } as StreamCall, node.store, limits)
+      const call = new ListEventsCall({ peer, write, memory: unsent } as StreamCall, node.store)
       call.onMessage(encodeMessage(GetEventsRequest, request))
-      return { call, tokens }
+      return { call, tokens, unsent }
     }
-    const streams = Array.from({ length: 40 }, () => open('crowded'))
+    const streams = Array.from({ length: 200 }, () => open('crowded'))
     const other = open('other')
-    await eventually(() => limits.streamedEvents.waiting === 24, 'all but 16 streams wait')
+    await eventually(
+      () => memory.used > 63 * MIB && memory.node.borrowed === 0,
+      'the memory of the connection is used up'
+    )
     await eventually(() => other.tokens.length === 2, 'another connection does not wait')
-    t.equal(streams.filter(({ tokens }) => tokens.length === 2).length, 16)
+    t.ok(streams.filter(({ tokens }) => tokens.length === 2).length <= (64 * MIB) / 600_000)
+    const { waiting } = memory
 
-    for (const { call } of [streams.shift()!, streams.pop()!, other]) call.onCancel()
-    t.equal(limits.streamedEvents.waiting, 22, 'closed streams release their slot or leave the queue')
+    for (const { call } of [streams.pop()!, other]) call.onCancel()
+    t.equal(memory.waiting, waiting - 1, 'a closed stream leaves the queue')
     await eventually(() => {
-      for (const { call } of streams) call.onDrain()
+      for (const { call, unsent } of streams) {
+        unsent.release(unsent.amount)
+        call.onDrain()
+      }
       return streams.every(({ tokens }) => tokens.join() === '0,1,2')
     }, 'all streams have received all events')
     for (const { call } of streams) call.onCancel()
+    t.equal(memory.node.borrowed, 0)
   }
 )

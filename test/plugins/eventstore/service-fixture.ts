@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import type { Test } from 'tap'
 import { eventService } from '../../../plugins/eventstore/event-service.js'
-import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import type { EventStoreOptions } from '../../../src/eventstore/index.js'
+import type { SharedResource } from '../../../src/kernel/index.js'
 import { MemoryKeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
 import {
   EventWithToken,
@@ -19,9 +19,9 @@ import {
   ReadHighestSequenceNrResponse,
   TrackingToken
 } from '../../../src/wire/generated/event.js'
-import { MemoryQuota } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { StoreFixture } from '../../eventstore/store-fixture.js'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { defaults } from '../grpc/fixture.js'
 
 export const EVENT_STORE = '/io.axoniq.axonserver.grpc.event.EventStore'
@@ -32,13 +32,13 @@ export const MESSAGE_BYTES_MAX = defaults.messageBytesMax
 export interface Service {
   readonly node: StoreFixture
   readonly server: GrpcServer
-  readonly budget: MemoryQuota
+  readonly memory: SharedResource
   readonly client: TestClient
 }
 
 export interface ServiceOptions {
   readonly event?: Partial<EventStoreOptions>
-  readonly receiveBytesMax?: number
+  readonly memoryBytesMax?: number
 }
 
 /** Serves the plugin's services through the real gRPC server, using a temporary directory. */
@@ -50,19 +50,17 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
     directory,
     ...(options.event === undefined ? {} : { event: options.event })
   })
-  const budget = new MemoryQuota(options.receiveBytesMax ?? 64 * 1024 * 1024)
+  const admission = smallAdmission(options.memoryBytesMax ?? 512 * MIB)
   const services = [
     eventService(node.eventStore, {
-      readLimits: new ReadLimits(),
       clock: node.clock,
       stallTimeoutMs: STALL_TIMEOUT_MS,
-      budget,
       limits: node.store.limits,
       messageBytesMax: MESSAGE_BYTES_MAX
     }),
     schedulerService(node.eventStore, { messageBytesMax: MESSAGE_BYTES_MAX })
   ]
-  const server = new GrpcServer({ ...defaults, services, gate: node.cluster.router })
+  const server = new GrpcServer({ ...defaults, services, admission, gate: node.cluster.router })
   await server.start()
   const client = new TestClient(server.port)
   t.teardown(async () => {
@@ -71,7 +69,7 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
     await node.eventStore.close()
     rmSync(directory, { recursive: true, force: true })
   })
-  return { node, server, budget, client }
+  return { node, server, memory: admission.memory, client }
 }
 
 export interface Failure {

@@ -2,6 +2,7 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import t from 'tap'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { frame as http2Frame, preface } from '../../hostile/support/raw-connection.js'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { request as beginCall, connect, eventually, exchange, frame, recorder, serve } from './fixture.js'
 
 /** Headers of a gRPC POST to /test.Service/Chat: path and content type as literals, the rest from the static table. */
@@ -75,14 +76,19 @@ async function repeat(socket: Socket, bytes: (round: number) => Buffer): Promise
 
 t.test('incomplete messages from one client do not block other clients', async t => {
   const echo = unaryMethod('/test.Service/Echo', message => message)
-  const server = await serve(t, [echo], { transport: 'own', reassemblyBytesMax: 1_000_000 })
-  const unfinished = beginCall(connect(t, server.port), echo.path)
+  const admission = smallAdmission(2 * MIB)
+  const server = await serve(t, [echo], { transport: 'own', admission })
+  const greedy = connect(t, server.port)
+  const unfinished = beginCall(greedy, echo.path)
   unfinished.write(frame(Buffer.alloc(2_000_000)).subarray(0, 999_990))
-  await eventually(() => server.reassembly.bytes === 999_990, 'the limit is reached')
+  await eventually(() => admission.memory.used > 999_990, 'the limit is nearly reached')
   const other = connect(t, server.port)
-  t.match(await exchange(other, echo.path, [Buffer.alloc(50_000)]), { status: '0' })
-  t.match(await exchange(other, echo.path, [Buffer.alloc(200_000)]), { status: '8', text: /1\d{6} bytes/ })
-  unfinished.close()
-  await eventually(() => server.reassembly.bytes === 0, 'the bytes are released')
   t.match(await exchange(other, echo.path, [Buffer.alloc(200_000)]), { status: '0' })
+  t.match(await exchange(greedy, echo.path, [Buffer.alloc(200_000)]), {
+    status: '8',
+    text: /AXONIQ-1900.*myelin\.admission\.client-percent/
+  })
+  unfinished.close()
+  await eventually(() => admission.memory.used === 0, 'the bytes are released')
+  t.match(await exchange(greedy, echo.path, [Buffer.alloc(200_000)]), { status: '0' })
 })

@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { fromBinary } from '@bufbuild/protobuf'
@@ -7,7 +6,7 @@ import t, { type Test } from 'tap'
 import { CallerRegistry } from '../../../plugins/grpc/caller-registry.js'
 import { Gateway, type GatewayDeps } from '../../../plugins/grpc/gateway.js'
 import { ReflectionService } from '../../../plugins/grpc/reflection-service.js'
-import { type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
+import { type Health, ManualClock, silentLogger, unlimitedReservation } from '../../../src/kernel/index.js'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -19,8 +18,15 @@ import {
 } from '../../../src/wire/generated/grpc/reflection/v1/reflection.js'
 import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { type GrpcService, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
-import { ALL_RIGHTS, decodeMessage, encodeMessage, NO_RIGHTS } from '../../../src/wire/index.js'
+import {
+  ALL_RIGHTS,
+  ConnectionShares,
+  decodeMessage,
+  encodeMessage,
+  NO_RIGHTS
+} from '../../../src/wire/index.js'
 import { Caller } from '../../peers/caller.js'
+import { smallAdmission } from '../../support/admission.js'
 import { connect, defaults, eventually, exchange, frame, readResponse, request } from './fixture.js'
 
 const eventStore = 'io.axoniq.axonserver.grpc.event.EventStore'
@@ -203,15 +209,16 @@ t.test('watchers share the health checks, and a flood of them does not lock out 
   const clock = new ManualClock()
   const { port } = await gateway(t, { checks }, clock)
   const session = connect(t, port)
-  for (let batch = 0; batch < 8; batch++)
-    await Promise.all(
-      Array.from({ length: 256 }, () => once(request(session, watch).end(frame(asking(''))), 'data'))
-    )
+  const padding = { padding: 'x'.repeat(7000) }
+  const isWatching = (call = request(session, watch, padding).end(frame(asking('')))) =>
+    new Promise(resolve => call.once('data', () => resolve(true)).once('close', () => resolve(false)))
+  for (let isFull = false; !isFull; )
+    isFull = (await Promise.all(Array.from({ length: 256 }, () => isWatching()))).includes(false)
   runs = 0
   clock.advance(5000)
-  t.match(await exchange(session, check, [asking('')]), {
+  t.match(await exchange(session, check, [asking('')], padding), {
     status: '8',
-    text: /Too many unauthenticated calls/
+    text: /Unauthenticated clients have reached their limit/
   })
   t.equal(runs, 1)
   t.match(await exchange(connect(t, port), check, [asking('')]), { status: '0' })
@@ -240,7 +247,12 @@ t.test('refuses to start if a method declares no operation', async t => {
 
 t.test('an in-process call is subject to the same checks as a call from a client', async t => {
   const started = await gateway(t)
-  const caller = { context: 'default', from: 'here', signal: new AbortController().signal }
+  const caller = {
+    context: 'default',
+    memory: unlimitedReservation(),
+    from: 'here',
+    signal: new AbortController().signal
+  }
   const call = (path: string, bytes: number, rights = ALL_RIGHTS) =>
     started.call(path, [Buffer.alloc(bytes)], { ...caller, rights })
   t.throws(() => call('/no.Such/Method', 1), { code: 'AXONIQ-1500' })
@@ -268,7 +280,7 @@ t.test('reflection stops reading requests while its client is not reading respon
 t.test(
   "a second connection from the same address and port cannot use the first one's certificate",
   async t => {
-    const callers = new CallerRegistry(() => {})
+    const callers = new CallerRegistry(new ConnectionShares(smallAdmission().memory, () => {}))
     const first = new Socket()
     t.equal(callers.add('10.0.0.1:5000', first, 'shop'), true)
     t.equal(callers.add('10.0.0.1:5000', new Socket(), 'admin'), false)

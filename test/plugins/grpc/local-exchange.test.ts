@@ -1,10 +1,17 @@
 import t from 'tap'
 import { LocalServerCall } from '../../../plugins/grpc/local-server-call.js'
+import { unlimitedReservation } from '../../../src/kernel/index.js'
 import type { UnaryMethod } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS } from '../../../src/wire/index.js'
 
 function call(handle: UnaryMethod['handle'], signal = new AbortController().signal) {
-  const caller = { context: 'default', rights: ALL_RIGHTS, from: '127.0.0.1', signal }
+  const caller = {
+    context: 'default',
+    rights: ALL_RIGHTS,
+    memory: unlimitedReservation(),
+    from: '127.0.0.1',
+    signal
+  }
   return new LocalServerCall({ path: '/test.Service/Echo', kind: 'unary', handle }, caller).run([
     Buffer.from('hello')
   ])

@@ -3,6 +3,8 @@ import plugin from '../../../plugins/messaging/index.js'
 import { createSettings } from '../../../src/kernel/config/configuration.js'
 import { Container } from '../../../src/kernel/container.js'
 import {
+  Admission,
+  AdmissionControl,
   Clock,
   HealthCheck,
   Logger,
@@ -24,6 +26,7 @@ function register(values: Record<string, string | number | boolean> = {}) {
     [`${prefix}.hostname`]: 'localhost',
     ...values
   })
+  services.bind(Admission, () => new AdmissionControl())
   services.bind(Clock, () => clock)
   services.bind(Logger, () => silentLogger)
   plugin.register?.({ services, settings, log: silentLogger })

@@ -11,13 +11,8 @@ import {
 import type { Test } from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { queryService } from '../../../plugins/messaging/query-service.js'
-import { silentLogger, systemClock } from '../../../src/kernel/index.js'
-import {
-  AdmissionControl,
-  ClientRegistry,
-  type QueryOptions,
-  QueryRouter
-} from '../../../src/messaging/index.js'
+import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { ClientRegistry, type QueryOptions, QueryRouter, ShutdownGate } from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
   QueryProviderOutbound,
@@ -63,7 +58,8 @@ export class QueryTestServer {
         randomId,
         clients: new ClientRegistry(randomId, systemClock),
         handlers: { handlerAdded() {}, handlerRemoved() {} },
-        admission: new AdmissionControl()
+        admission: new ShutdownGate(),
+        memory: new AdmissionControl().memory
       }
     )
     this.#server = new GrpcServer({

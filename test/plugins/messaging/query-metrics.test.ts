@@ -1,13 +1,14 @@
 import t from 'tap'
 import { routerHealth } from '../../../plugins/messaging/router-health.js'
 import { queryMetrics } from '../../../plugins/messaging/router-metrics.js'
+import { ManualClock } from '../../../src/kernel/index.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../../messaging/query/fixtures.js'
 
 t.test(
   "health shows every handler's queue length and permits, and warns when queries are queued without permits",
   async t => {
     const { queries } = queriesWith()
-    const health = routerHealth('query', queries)
+    const health = routerHealth('query', queries, new ManualClock())
     t.equal(health.name, 'query')
     t.same(await health.check(), { status: 'UP', details: {} })
     const handler = new Handler(queries, { permits: 1 })

@@ -57,7 +57,7 @@ t.test(
   async t => {
     const created = listener(t, { connectionsMax: 2 })
     await created.listen(routes)
-    const metrics = () => [...created.measurements()].map(({ value }) => value)
+    const metrics = () => [...created.measurements()].slice(0, 2).map(({ value }) => value)
     const open = async () => {
       const socket = connect(created.port, '127.0.0.1')
       socket.on('error', () => {})

@@ -11,7 +11,7 @@ import { inject, serve } from './fixtures.js'
 const idle = { count: 0, oneMinuteRate: 0, fiveMinuteRate: 0, fifteenMinuteRate: 0 }
 
 t.test('the status of a context shows its rates, counts and event trackers', async t => {
-  const { node, client, budget } = await serveEvents(t)
+  const { node, client } = await serveEvents(t)
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
   const contexts = () => ['_admin', 'default']
@@ -62,7 +62,7 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
 
   const metrics = (withOldNames: boolean) =>
     new Map(
-      [...eventStoreMetrics(node.eventStore, budget, withOldNames).measurements()].map(
+      [...eventStoreMetrics(node.eventStore, withOldNames).measurements()].map(
         ({ name, value }) => [name, value] as const
       )
     )

@@ -1,12 +1,12 @@
 import t from 'tap'
 import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
-import {
-  type ConnectionCloseReason,
-  type ConnectionOptions,
-  type Http2Stream,
-  MemoryBudget,
-  type RefusalReason
+import type {
+  ConnectionCloseReason,
+  ConnectionOptions,
+  Http2Stream,
+  RefusalReason
 } from '../../../src/wire/http2/index.js'
+import { smallAdmission, testOwner } from '../../support/admission.js'
 import { bodyHandler, connectionOptions } from './support/body-server.js'
 import { FakeSocket, frame, postRequest, setting, uint32 } from './support/fake-socket.js'
 
@@ -151,79 +151,46 @@ t.test('rejects HPACK bombs (CVE-2016-6581)', t => {
   t.end()
 })
 
-t.test('open requests share a memory budget with a guaranteed minimum per connection (CVE-2026-49975)', t => {
-  const memory = new MemoryBudget(1024 * 1024)
-  const shared = { ...options(), memory }
-  const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
-  const hoarder = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
-  for (let index = 0; index < 200; index++) hoarder.send(frame(1, 4, streamId(index), headers))
-  t.ok(hoarder.connection.openStreams < 120)
-  t.equal(shared.counters.refused.memory, 200 - hoarder.connection.openStreams)
-  const other = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
-  other.send(open(0), open(1))
-  t.equal(other.connection.openStreams, 2)
-  hoarder.connection.onSocketClosed()
-  other.connection.onSocketClosed()
-  t.equal(memory.bytes, 0, 'all memory is released')
-  t.end()
-})
-
 t.test(
-  'unread responses apply backpressure and do not exhaust the memory of other connections (CVE-2019-9517)',
-  t => {
-    const shared = { ...options(), memory: new MemoryBudget(1024 * 1024) }
-    const responses: boolean[] = []
-    const handler = {
-      onRequest(stream: Http2Stream) {
-        stream.respond(Buffer.of(0x88))
-        responses.push(stream.write(Buffer.alloc(0), Buffer.alloc(100_000)))
-      }
-    }
-    const hoarder = new FakeSocket(handler, shared).sendPreface()
-    for (let index = 0; index < 30; index++) hoarder.send(open(index))
-    t.equal(responses.length, 12, 'about a megabyte of responses is accepted')
-    t.strictSame(
-      [responses[0], responses.at(-1)],
-      [true, false],
-      'a write gets backpressure once the budget is exhausted'
-    )
-    t.equal(shared.counters.refused.memory, 18)
-    const other = new FakeSocket(bodyHandler, shared).sendPreface()
-    other.frames()
-    other.send(frame(1, 5, 1, postRequest))
-    t.equal(other.frames().length, 3, 'another connection is served')
-    hoarder.send(frame(8, 0, 0, uint32(10_000_000)), frame(4, 0, 0, setting(4, 200_000)))
-    hoarder.send(open(30))
-    t.equal(responses.at(-1), true, 'a client that resumes reading is served again')
-    t.end()
+  'a connection whose open requests use too much memory is closed, and others are not (CVE-2026-49975)',
+  async t => {
+    const { memory } = smallAdmission()
+    const shared = { ...options(), memory }
+    const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
+    const other = new FakeSocket(
+      { onRequest: () => {} },
+      { ...shared, owner: testOwner('other') }
+    ).sendPreface()
+    other.send(open(0), open(1))
+    const hoarder = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
+    for (let index = 0; index < 200; index++) hoarder.send(frame(1, 4, streamId(index), headers))
+    await Promise.resolve()
+    t.same([hoarder.connection.isClosed, shared.counters.ended.memory], [true, 1])
+    t.equal(other.connection.openStreams, 2)
+    other.connection.onSocketClosed()
+    t.equal(memory.used, 0, 'all memory is released')
   }
 )
 
-t.test('refuses an already open request if memory has run out by the time its body arrives', t => {
-  const memory = new MemoryBudget(1024 * 1024)
-  const shared = { ...options(), memory }
-  let responses = 0
+t.test('unread responses apply backpressure once the client is at its memory limit (CVE-2019-9517)', t => {
+  const shared = { ...options(), memory: smallAdmission().memory }
+  const responses: boolean[] = []
   const handler = {
     onRequest(stream: Http2Stream) {
-      stream.listener = {
-        onData() {},
-        onEnd() {
-          responses++
-          stream.respond(Buffer.of(0x88))
-          stream.write(Buffer.alloc(0), Buffer.alloc(100_000))
-        },
-        onAbort: () => false,
-        onDrain() {}
-      }
+      stream.respond(Buffer.of(0x88))
+      responses.push(stream.write(Buffer.alloc(0), Buffer.alloc(100_000)))
     }
   }
   const hoarder = new FakeSocket(handler, shared).sendPreface()
-  for (let index = 0; index < 100; index++) hoarder.send(open(index))
-  for (let index = 0; index < 100; index++) hoarder.send(frame(0, 1, streamId(index), Buffer.alloc(1)))
-  t.equal(responses, 12, 'about a megabyte of responses is accepted')
-  t.equal(shared.counters.refused.memory, 88)
-  hoarder.connection.onSocketClosed()
-  t.equal(memory.bytes, 0, 'all memory is released')
+  for (let index = 0; index < 6; index++) hoarder.send(open(index))
+  t.strictSame(responses, [true, true, true, true, true, false])
+  const other = new FakeSocket(bodyHandler, { ...shared, owner: testOwner('other') }).sendPreface()
+  other.frames()
+  other.send(frame(1, 5, 1, postRequest))
+  t.equal(other.frames().length, 3, 'another connection is served')
+  hoarder.send(frame(8, 0, 0, uint32(10_000_000)), frame(4, 0, 0, setting(4, 200_000)))
+  hoarder.send(open(6))
+  t.equal(responses.at(-1), true, 'a client that resumes reading is served again')
   t.end()
 })
 
@@ -246,29 +213,3 @@ t.test('work that continues after a reset counts as an open request', t => {
   t.equal(streams.length, 11, 'the next request is accepted once the work has finished')
   t.end()
 })
-
-t.test(
-  'evicts the largest consumer when responses exceed the memory ceiling or keep the budget exhausted',
-  async t => {
-    const memory = new MemoryBudget(1024 * 1024)
-    const shared = { ...options(), memory }
-    const holding = (bytes: number) => {
-      const streams: Http2Stream[] = []
-      const socket = new FakeSocket({ onRequest: stream => void streams.push(stream) }, shared).sendPreface()
-      socket.send(frame(4, 0, 0, setting(4, 0)), open(0))
-      streams[0]!.write(Buffer.alloc(0), Buffer.alloc(bytes))
-      return socket
-    }
-    const [large, modest] = [holding(1_000_000), holding(400_000)]
-    await Promise.resolve()
-    t.same([large.isEnded, modest.isEnded], [true, false], 'above the ceiling, eviction is immediate')
-    const lasting = holding(700_000)
-    await Promise.resolve()
-    for (const nowMs of [0, 1999]) memory.tick(nowMs)
-    t.notOk(lasting.isEnded, 'below the ceiling, a client has time to read')
-    memory.tick(2000)
-    t.same([lasting.isEnded, modest.isEnded, shared.counters.ended.memory], [true, false, 2])
-    for (const socket of [large, modest, lasting]) socket.connection.onSocketClosed()
-    t.same([memory.bytes, memory.consumers.size], [0, 0])
-  }
-)

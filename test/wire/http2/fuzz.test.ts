@@ -2,12 +2,7 @@ import assert from 'node:assert'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import {
-  type CallListener,
-  type GrpcCall,
-  GrpcConnection,
-  ReassemblyBudget
-} from '../../../src/wire/http2/index.js'
+import { type CallListener, type GrpcCall, GrpcConnection } from '../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import { connectionOptions } from './support/body-server.js'
@@ -73,7 +68,6 @@ function attack(seed: number): void {
   const random = new Random(seed)
   const client = new RandomClient(random)
   const service = new RandomService(random)
-  const reassembly = new ReassemblyBudget(1_000_000)
   let nowMs = 0
   let underWay = 0
   const sink = {
@@ -83,7 +77,6 @@ function attack(seed: number): void {
   }
   const options = {
     ...connectionOptions({ streamBufferBytes: 50_000 }),
-    reassembly,
     keepAliveMs: 1000,
     keepAliveTimeoutMs: 5000,
     messageBytesMax: 4000,
@@ -106,8 +99,7 @@ function attack(seed: number): void {
   connection.http2.onSocketClosed()
   for (const call of service.working) call.release()
   assert.equal(service.open.size, 0, 'a call was not notified of its end')
-  assert.equal(options.memory.bytes, 0, 'the memory of open calls was not released')
-  assert.equal(reassembly.bytes, 0, 'the memory of incomplete messages was not released')
+  assert.equal(options.memory.used, 0, 'the memory of open calls was not released')
 }
 
 function heapBytes(): number {

@@ -12,8 +12,10 @@ export interface EventTrackerSink {
   readonly purpose?: string | undefined
   /** Sends one encoded EventWithToken. Returns false if the tracker must wait for `resume` before sending more. */
   send(message: Buffer): boolean
-  /** Returns whether an event of this size can be sent now. If not, the tracker waits for `resume`. */
+  /** Returns whether the tracker may hold this many bytes of events until `batchSent`. If not, the tracker waits for `resume`. */
   hasCapacityFor?(bytes: number): boolean
+  /** Called when the tracker no longer holds any events. */
+  batchSent?(): void
   /** Ends the stream with `error`, or with status OK if there is none. */
   end(error?: unknown): void
 }
@@ -57,7 +59,7 @@ export class EventTracker {
   #skipped = 0
   #nextToken: number
   #cursor: Pick<EventCursor, 'next' | 'close'> | undefined
-  /** Events that have been read but not sent, because of backpressure or a lack of permits. */
+  /** Events that have been read from disk and are waiting for the scheduler. */
   #unsent: EventRun | undefined
   #outOfPermitsTimer: Timer | undefined
   readonly #blacklist = new Set<string>()
@@ -165,20 +167,26 @@ export class EventTracker {
       else if (this.#unsent !== undefined) {
         this.#running = false
         this.#deliver(this.#unsent)
-      } else if (this.source.nextToken() > this.#nextToken) {
+      } else if (this.source.nextToken() <= this.#nextToken) {
+        this.#running = false
+        this.sink.batchSent?.()
+        this.source.tail.wait(this.#wake)
+      } else if (this.sink.hasCapacityFor?.(BYTES_PER_BATCH) === false) {
+        this.#running = false
+        this.#blocked = true
+      } else {
         cursor = this.#cursor ??= this.source.cursor(this.#nextToken)
         const next = cursor.next(Math.min(EVENTS_PER_BATCH, this.#permits), BYTES_PER_BATCH)
         const run = next instanceof Promise ? await next : next
         if (this.#closed) return
         this.#running = false
-        if (next instanceof Promise) {
+        // Only a batch that consists of one large event can exceed its size.
+        if (this.sink.hasCapacityFor?.(run.events[0]?.length ?? 0) === false) this.#waitAt(run.firstToken)
+        else if (next instanceof Promise) {
           // Many streams may have been waiting for the same block. Go through the scheduler, so that they do not all send in one tick.
           this.#unsent = run
           this.#schedule()
         } else this.#deliver(run)
-      } else {
-        this.#running = false
-        this.source.tail.wait(this.#wake)
       }
     } catch (error) {
       if (cursor === this.#cursor) this.close(error)
@@ -192,17 +200,13 @@ export class EventTracker {
   #deliver(run: EventRun): void {
     this.#unsent = undefined
     for (let i = 0; i < run.events.length; i++) {
-      if (this.#blocked || this.#permits <= 0) {
-        this.#unsent = { firstToken: run.firstToken + i, events: run.events.slice(i) }
+      if (this.#blocked) {
+        this.#waitAt(run.firstToken + i)
         break
       }
       const event = asClassicEvent(run.events[i]!, run.firstToken + i)
       this.#nextToken = run.firstToken + i + 1
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
-      if (this.sink.hasCapacityFor?.(event.length) === false) {
-        this.#waitAt(run.firstToken + i)
-        return
-      }
       this.#skipped = 0
       this.#permits--
       this.source.tail.scheduler.sent(event.length)
@@ -210,11 +214,12 @@ export class EventTracker {
         this.#blocked = true
       if (this.#closed) return
     }
+    this.sink.batchSent?.()
     if (this.#permits <= 0) this.#awaitPermits()
     else this.#schedule()
   }
 
-  /** Rewinds to `token` and waits. The event is read again later, so that a waiting stream holds no memory. */
+  /** Rewinds to `token` and waits. The events are read again later, so that a waiting stream holds no memory. */
   #waitAt(token: number): void {
     this.#blocked = true
     this.#nextToken = token

@@ -106,13 +106,31 @@ export const MYELIN_PROPERTIES = [
       min: 1
     })
   ]),
-  ...group('Messaging', 'myelin', [
+  ...group('Admission control', 'myelin.admission', [
     dataSize(
-      '.messaging.held-bytes-max',
-      '256MB',
-      'Memory limit for commands in progress. Queries and subscription queries each have a separate limit of the same size. The last quarter of each limit is reserved for small messages.',
-      { min: 1 }
+      '.memory-max',
+      '512MB',
+      'Memory that the node may hold on behalf of clients: requests, queued messages, registrations and unread responses. See [Limits](limits.md#shared-resources).',
+      { min: 1024 * 1024 }
     ),
+    int(
+      '.context-percent',
+      75,
+      'Share of a resource that one context may use, out of what everyone else leaves free.',
+      { min: 1, max: 100 }
+    ),
+    int('.caller-percent', 60, 'The same share for one application or user within a context.', {
+      min: 1,
+      max: 100
+    }),
+    int(
+      '.client-percent',
+      50,
+      'The same share for one connection, or for the queue of one message handler.',
+      { min: 1, max: 100 }
+    )
+  ]),
+  ...group('Messaging', 'myelin', [
     choice(
       '.grpc.transport',
       ['own', 'grpc-js'],

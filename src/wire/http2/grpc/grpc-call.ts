@@ -1,15 +1,14 @@
+import type { Reservation } from '../../../kernel/index.js'
 import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
-import type { GrpcStatusError } from './grpc-status-error.js'
 import {
   type DeframerOptions,
   MessageDeframer,
   type MessageSink,
   retainableSlice
 } from './message-deframer.js'
-import type { ReassemblyBudget } from './reassembly-budget.js'
 import { errorTrailers, okTrailers, responseHeaders } from './response-headers.js'
 import type { CallListener, TransportCall } from './transport-call.js'
 
@@ -37,7 +36,7 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     private readonly head: GrpcHeaders,
     private readonly owner: CallOwner
   ) {
-    this.#deframer = new MessageDeframer(this, owner.options, head.encoding)
+    this.#deframer = new MessageDeframer(this, owner.options, head.encoding, stream.memory)
     stream.listener = this
   }
 
@@ -49,8 +48,8 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     return this.owner.peer
   }
 
-  get reassembly(): ReassemblyBudget | undefined {
-    return this.owner.options.reassembly
+  get memory(): Reservation {
+    return this.stream.memory
   }
 
   get isAborted(): boolean {
@@ -93,8 +92,8 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     } else this.stream.end(errorTrailers(status, description, errorCode, !this.#hasResponded))
   }
 
-  occupy(bytes: number): void {
-    this.stream.occupy(bytes)
+  evict(): void {
+    this.stream.evict()
   }
 
   release(): void {
@@ -124,8 +123,6 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
   }
 
   onMessage(message: Buffer): void {
-    // Charge the request to the memory budget, because the service may retain it until the call ends.
-    if (this.#kind === 'unary' || this.#kind === 'serverStream') this.stream.occupy(message.length)
     this.#listener?.onMessage(message)
   }
 
@@ -137,7 +134,7 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     else this.#listener?.onEnd()
   }
 
-  onError(error: GrpcStatusError): void {
+  onError(error: Error): void {
     this.#listener?.onError(error)
   }
 

@@ -1,3 +1,4 @@
+import { unauthenticatedOwner } from '../../admission.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { type ConnectionOptions, Http2Connection } from '../connection.js'
 import type { ByteSink } from '../frame-writer.js'
@@ -9,7 +10,7 @@ import { GrpcHeaders } from './grpc-headers.js'
 import type { DeframerOptions } from './message-deframer.js'
 import { httpStatusHeaders } from './response-headers.js'
 
-export interface GrpcOptions extends DeframerOptions, ConnectionOptions {
+export interface GrpcOptions extends DeframerOptions, Omit<ConnectionOptions, 'owner'> {
   /** Called for each new call. Invoke `start` on the call to serve it, or `finish` to reject it. */
   readonly onCall: (call: GrpcCall, path: string) => void
 }
@@ -17,7 +18,6 @@ export interface GrpcOptions extends DeframerOptions, ConnectionOptions {
 /** The server side of one gRPC connection. Turns HTTP/2 requests into calls and enforces their deadlines. */
 export class GrpcConnection implements RequestHandler, CallOwner {
   readonly http2: Http2Connection
-  readonly options: GrpcOptions
   /** Deadlines of the calls that have one, on the `nowMs` clock. */
   readonly #deadlines = new Map<GrpcCall, number>()
   /** `afterRoundTrip` tasks whose PING has been acknowledged. */
@@ -26,10 +26,9 @@ export class GrpcConnection implements RequestHandler, CallOwner {
   constructor(
     sink: ByteSink,
     readonly peer: string,
-    options: GrpcOptions
+    readonly options: GrpcOptions
   ) {
-    this.options = { ...options, reassembly: options.reassembly?.forConnection() }
-    this.http2 = new Http2Connection(sink, this, options)
+    this.http2 = new Http2Connection(sink, this, { ...options, owner: unauthenticatedOwner(peer) })
   }
 
   /** Expires overdue calls and runs `Http2Connection.tick`. The tick interval determines how precise deadlines are. */

@@ -1,26 +1,27 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
+import type { Reservation } from '../../../kernel/index.js'
+import { overloadError } from '../../admission.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { GrpcStatusError } from './grpc-status-error.js'
-import type { ReassemblyBudget } from './reassembly-budget.js'
 
 /** Receives the output of a `MessageDeframer`. Nothing follows `onComplete` or `onError`. */
 export interface MessageSink {
   onMessage(message: Buffer): void
   /** Called when the stream has ended and all messages have been delivered. */
   onComplete(): void
-  onError(error: GrpcStatusError): void
+  onError(error: Error): void
 }
 
 export interface DeframerOptions {
   readonly messageBytesMax: number
-  /** The budget that incomplete messages are charged to, shared with other calls. */
-  readonly reassembly?: ReassemblyBudget | undefined
 }
 
 const PREFIX_BYTES = 5
 const COMPRESSED_FLAG = 1
 /** Small chunks are coalesced up to this size, because each Buffer object has hundreds of bytes of overhead. */
 const JOINED_BYTES_MAX = 8 * 1024
+/** A call may always buffer this much, so that a long-lived stream does not fail because TCP happened to split a small message. */
+const TOLERATED_BYTES = 16 * 1024
 
 /**
  * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2). Where possible, a message is a view of the input
@@ -32,7 +33,7 @@ export class MessageDeframer {
   /** Backing buffer of the last chunk, if that chunk was coalesced. It may have spare capacity at the end. */
   #joined: Buffer | undefined
   #bufferedBytes = 0
-  /** Number of buffered bytes that are charged to the reassembly budget. */
+  /** Number of buffered bytes that are charged to `memory`. */
   #countedBytes = 0
   #neededBytes = PREFIX_BYTES
   #isPaused = false
@@ -46,7 +47,8 @@ export class MessageDeframer {
     private readonly sink: MessageSink,
     private readonly options: DeframerOptions,
     /** Value of the `grpc-encoding` header. */
-    private readonly encoding: string
+    private readonly encoding: string,
+    private readonly memory: Reservation
   ) {
     this.#messageBytesMax = options.messageBytesMax
   }
@@ -104,7 +106,7 @@ export class MessageDeframer {
     this.#chunks.length = 0
     this.#joined = undefined
     this.#bufferedBytes = 0
-    this.#updateBudget()
+    this.#chargeBuffered()
   }
 
   #buffer(bytes: Buffer, from: number, to: number): void {
@@ -128,24 +130,23 @@ export class MessageDeframer {
   }
 
   /**
-   * Charges buffered bytes to the budget, and fails the call if the budget is exceeded. A paused, authenticated call is exempt, because
+   * Charges the buffered bytes, and fails the call with AXONIQ-1900 if they exceed a limit. A paused, authenticated call is exempt, because
    * flow control already bounds its buffer.
    */
-  #updateBudget(): void {
-    const { reassembly } = this.options
+  #chargeBuffered(): void {
+    const { memory } = this
     const change = this.#bufferedBytes - this.#countedBytes
-    if (reassembly === undefined || change === 0) return
     this.#countedBytes = this.#bufferedBytes
-    reassembly.change(change)
-    if (change > 0 && reassembly.isExceeded && (!this.#isPaused || this.#isUnauthenticated))
-      this.#fail(reassemblyLimitError(reassembly))
+    memory.charge(change)
+    const isExempt = this.#bufferedBytes <= TOLERATED_BYTES || (this.#isPaused && !this.#isUnauthenticated)
+    if (change > 0 && !isExempt && !memory.fits(0)) this.#fail(overloadError(memory))
   }
 
-  /** Releases the bytes of a complete message from the budget. The sink may charge them again. */
-  #releaseBudget(bytes: number): void {
+  /** Releases the bytes of a complete message. The sink may charge them again. */
+  #releaseMessage(bytes: number): void {
     const counted = Math.min(bytes, this.#countedBytes)
     this.#countedBytes -= counted
-    this.options.reassembly?.change(-counted)
+    this.memory.release(counted)
   }
 
   /** Delivers buffered messages. Not reentrant: if the sink calls `resume` from `onMessage`, the outer invocation continues. */
@@ -157,14 +158,14 @@ export class MessageDeframer {
     } finally {
       this.#isDelivering = false
     }
-    this.#updateBudget()
+    this.#chargeBuffered()
     if (this.#hasEnded && !this.#isPaused && !this.#isDone) this.#finish()
   }
 
   #deliverMessages(): void {
     while (!this.#isPaused && !this.#isDone && this.#bufferedBytes >= this.#neededBytes) {
       const bytes = this.#front()
-      this.#releaseBudget(this.#neededBytes)
+      this.#releaseMessage(this.#neededBytes)
       const end = this.#deframe(bytes, 0, bytes.length)
       if (this.#isDone) return
       this.#bufferedBytes -= end
@@ -246,7 +247,7 @@ export class MessageDeframer {
     )
   }
 
-  #fail(error: GrpcStatusError): void {
+  #fail(error: Error): void {
     this.close()
     this.sink.onError(error)
   }
@@ -263,13 +264,6 @@ export function retainableSlice(bytes: Buffer, from = 0, to = bytes.length): Buf
   const copy = Buffer.allocUnsafe(to - from)
   bytes.copy(copy, 0, from, to)
   return copy
-}
-
-export function reassemblyLimitError({ totalBytes }: ReassemblyBudget): GrpcStatusError {
-  return new GrpcStatusError(
-    GrpcStatus.RESOURCE_EXHAUSTED,
-    `The server is buffering ${totalBytes} bytes of incomplete messages and has reached its limit; retry later`
-  )
 }
 
 const DECOMPRESSORS: Readonly<Record<string, typeof gunzipSync>> = { gzip: gunzipSync, deflate: inflateSync }

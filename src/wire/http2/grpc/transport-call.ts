@@ -1,7 +1,6 @@
+import type { Reservation } from '../../../kernel/index.js'
 import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
 import type { GrpcStatus } from '../../grpc-status.js'
-import type { GrpcStatusError } from './grpc-status-error.js'
-import type { ReassemblyBudget } from './reassembly-budget.js'
 
 /** Receives the events of a call from its transport, in order. No event follows `onError`, `onAbort` or a call to `finish`. */
 export interface CallListener {
@@ -10,7 +9,7 @@ export interface CallListener {
   /** Called when the client half-closes. If the half-close commits the call, the transport has already ruled out a cancellation. */
   onEnd(): void
   /** Called when the client violates the gRPC protocol or exceeds a limit. The listener must finish the call. */
-  onError(error: GrpcStatusError): void
+  onError(error: Error): void
   /** Called on cancellation, connection loss or deadline expiry. Return true if work continues, and call `release` when it finishes. */
   onAbort(): boolean
   /** Called when the listener may write again after `write` returned false. */
@@ -21,8 +20,8 @@ export interface CallListener {
 export interface TransportCall {
   readonly metadata: CallMetadata
   readonly peer: string
-  /** The budget for messages that are waiting for their half-close, or undefined if there is no limit. */
-  readonly reassembly: ReassemblyBudget | undefined
+  /** See `ServerCall.memory`. It starts out charged to the unauthenticated owner of the connection. */
+  readonly memory: Reservation
   /** Whether the stream has closed, so that further writes are discarded. */
   readonly isAborted: boolean
   /** Lowers the maximum message size for this call, both compressed and decompressed. Must be called before `start`. */
@@ -31,7 +30,7 @@ export interface TransportCall {
   start(listener: CallListener, kind: GrpcMethod['kind']): void
   /**
    * Stops delivering messages until `resume`, so that flow control applies backpressure to the client. Set `isUnauthenticated` while the
-   * client is still being authenticated. With that flag, the call fails if it exceeds the reassembly budget, even while paused.
+   * client is still being authenticated. With that flag, the call fails if it exceeds its memory limit, even while paused.
    */
   pause(isUnauthenticated?: boolean): void
   resume(): void
@@ -39,8 +38,8 @@ export interface TransportCall {
   write(message: Buffer): boolean
   /** Bytes written but not yet sent, if known. */
   readonly unsentBytes?: number | undefined
-  /** See `StreamCall.occupy`. Not implemented by transports without memory accounting. */
-  occupy?(bytes: number): void
+  /** Discards a finished call whose client is not reading the rest of the response. The transport may close the whole connection. */
+  evict(): void
   /** Ends the call after all written messages. `errorCode` is sent in the `AxonIQ-ErrorCode` trailer. */
   finish(status: GrpcStatus, description: string, errorCode?: string): void
   release(): void

@@ -1,4 +1,3 @@
-import { ReadLimits } from '../../../../plugins/eventstore/read-limits.js'
 import { OpenStreamCall } from '../../../../plugins/eventstore/streams/open-stream-call.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { EventWithToken } from '../../../../src/wire/generated/event.js'
@@ -68,7 +67,7 @@ export class StreamClients {
       checkEvent(world, history, signal, { token })
       this.#consumed.set(history, Math.max(next, token + 1))
     })
-    const call = new Caller('', opened => new OpenStreamCall(opened, store, new ReadLimits()))
+    const call = new Caller('', opened => new OpenStreamCall(opened, store))
     const client = new StreamClient(request => void server.process.later(1, () => call.send(request)))
     call.write = signal => {
       const { type } = decodeMessage(StreamSignal, signal)

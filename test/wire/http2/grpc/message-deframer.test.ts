@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
+import { unlimitedReservation } from '../../../../src/kernel/index.js'
 import { type GrpcStatusError, MessageDeframer } from '../../../../src/wire/http2/index.js'
 
 class Sink {
@@ -54,7 +55,12 @@ t.test(
         fc.nat(3),
         async (sent, sizes, pauseEvery) => {
           const sink = new Sink()
-          const deframer = new MessageDeframer(sink, { messageBytesMax: 300 }, 'identity')
+          const deframer = new MessageDeframer(
+            sink,
+            { messageBytesMax: 300 },
+            'identity',
+            unlimitedReservation()
+          )
           sink.onMessageHook = () => {
             if (pauseEvery === 0 || sink.messages.length % pauseEvery !== 0) return
             deframer.pause()
@@ -76,7 +82,7 @@ t.test(
 
 t.test('a message that arrives byte by byte is cheap to reassemble', t => {
   const sink = new Sink()
-  const deframer = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity')
+  const deframer = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity', unlimitedReservation())
   const message = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
   const bytes = frame(message)
   const last = bytes.length - 1
@@ -93,7 +99,11 @@ t.test('random bytes yield messages followed by exactly one error or completion'
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.integer({ min: 1, max: 100 }), (bytes, size) => {
       const sink = new Sink()
-      feed(new MessageDeframer(sink, { messageBytesMax: 50 }, 'gzip'), Buffer.from(bytes), [size])
+      feed(
+        new MessageDeframer(sink, { messageBytesMax: 50 }, 'gzip', unlimitedReservation()),
+        Buffer.from(bytes),
+        [size]
+      )
       assert.equal(sink.ends + sink.faults.length, 1)
     }),
     { numRuns: 1000 }

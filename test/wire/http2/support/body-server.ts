@@ -1,5 +1,6 @@
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
+import { AdmissionControl } from '../../../../src/kernel/index.js'
 import {
   BufferPool,
   type ConnectionOptions,
@@ -8,16 +9,17 @@ import {
   Http2Counters,
   type Http2Limits,
   type Http2Stream,
-  MemoryBudget,
   type RequestHandler
 } from '../../../../src/wire/http2/index.js'
+import { testOwner } from '../../../support/admission.js'
 
 export function connectionOptions(limits: Partial<Http2Limits> = {}): ConnectionOptions {
   return {
     limits: { ...DEFAULT_LIMITS, ...limits },
     counters: new Http2Counters(),
     buffers: new BufferPool(),
-    memory: new MemoryBudget(),
+    memory: new AdmissionControl().memory,
+    owner: testOwner(),
     nowMs: () => performance.now(),
     keepAliveMs: 0,
     keepAliveTimeoutMs: 0,

@@ -9,8 +9,9 @@ export interface ConsumerSink {
   readonly caller: string
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
-  /** Returns whether an event of this size can be sent now. If not, wait until `resume` is called or a `send` returns true. */
+  /** Returns whether this many bytes of events may be held for the client until `batchSent`. If not, wait for `resume`. */
   hasCapacityFor(bytes: number): boolean
+  batchSent?(): void
   /** Closes the call with an error, or with OK if `error` is undefined. */
   end(error?: unknown): void
 }
@@ -107,6 +108,10 @@ export class Consumer implements LeaseHolder {
     if (!this.isDisconnected && this.sink.hasCapacityFor(bytes)) return true
     this.isBlocked = true
     return false
+  }
+
+  batchSent(): void {
+    this.sink.batchSent?.()
   }
 
   end(error?: unknown): void {

@@ -89,18 +89,25 @@ export class EventFeed {
 
   async #serve(lease: Lease): Promise<void> {
     try {
-      const { run, hashes } = await this.#partitioner.hashEvents(
-        lease.nextToken,
-        () => this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken)),
-        { context: this.deps.store.name, caller: lease.consumer.caller, signal: this.#stopped.signal }
-      )
-      if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
-      await this.#queueSend(() => this.#distribute(run, hashes))
+      if (lease.consumer.hasCapacityFor(BYTES_PER_ROUND)) await this.#sendBatch(lease)
     } catch (error) {
       if (!this.#isStopped) lease.consumer.end(error)
     }
+    lease.consumer.batchSent()
+    for (const { consumer } of this.delivery.leases.values()) consumer.batchSent()
     this.#isRunning = false
     this.wake()
+  }
+
+  /** Reads the next batch of a lease, on the memory of its holder, and sends it to everyone who is ready for it. */
+  async #sendBatch(lease: Lease): Promise<void> {
+    const { run, hashes } = await this.#partitioner.hashEvents(
+      lease.nextToken,
+      () => this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken)),
+      { context: this.deps.store.name, caller: lease.consumer.caller, signal: this.#stopped.signal }
+    )
+    if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
+    await this.#queueSend(() => this.#distribute(run, hashes))
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */

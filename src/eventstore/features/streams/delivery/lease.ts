@@ -9,6 +9,7 @@ export interface LeaseHolder {
   readonly isDisconnected: boolean
   send(signal: Buffer): void
   hasCapacityFor(bytes: number): boolean
+  batchSent(): void
   end(error?: unknown): void
   leaseExpired(overdue: Lease): void
 }

@@ -8,10 +8,10 @@ export interface DrainPolicy {
 }
 
 /**
- * Admission control: decides whether this node accepts new streams and messages. The `check` methods throw AXONIQ-1400 to reject a stream
+ * Decides whether this node accepts new streams and messages. The `check` methods throw AXONIQ-1400 to reject a stream
  * or message. All messaging components share one instance.
  */
-export class AdmissionControl {
+export class ShutdownGate {
   #isLeaving = false
   #isClosed = false
   #work: DrainPolicy | undefined

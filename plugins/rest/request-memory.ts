@@ -1,0 +1,77 @@
+import type { ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import type { Owner, Reservation, SharedResource } from '../../src/kernel/index.js'
+import { ownerOf, unauthenticatedOwner } from '../../src/wire/index.js'
+import { type IncomingRequest, requestedContextName } from './incoming-request.js'
+
+/** Estimated memory of a request in progress, excluding its headers and body. */
+const REQUEST_BYTES = 16 * 1024
+/** Estimated memory of one parsed JSON value, excluding its characters. A body may be parsed twice. */
+const JSON_VALUE_BYTES = 128
+
+/** Opens the reservation of a request. It closes when the response has been sent. Evicting it closes the connection. */
+export function reserveForRequest(
+  resource: SharedResource,
+  socket: Socket,
+  response: ServerResponse
+): Reservation {
+  const memory = resource.reserve(unauthenticatedOwner(`${socket.remoteAddress}:${socket.remotePort}`))
+  memory.charge(response.req.rawHeaders.reduce((bytes, { length }) => bytes + length, REQUEST_BYTES))
+  memory.onEvict(() => socket.destroy())
+  const close = () => {
+    socket.off('close', close)
+    memory.close()
+  }
+  response.once('close', close)
+  // The response to a pipelined request emits no `close` event if the connection is lost while it is still queued.
+  socket.setMaxListeners(0).once('close', close)
+  if (socket.destroyed) close()
+  return memory
+}
+
+/** Returns the owner of an authorized request. The context counts only if the route has checked the caller's permission in it. */
+export function ownerOfRequest(request: IncomingRequest): Owner {
+  const { route, rights, memory } = request
+  const isGeneral =
+    route === undefined ||
+    route.anyContext ||
+    route.adminContext ||
+    ['OPEN', 'AUTHENTICATED'].includes(route.operation)
+  return ownerOf(isGeneral ? undefined : requestedContextName(request), rights, memory.owner.client)
+}
+
+/** Estimates the memory that a JSON text occupies once it is parsed. Each value but the first follows a bracket, a comma or a colon. */
+export function estimateParsedBytes(text: string): number {
+  let values = 0
+  for (let i = 0; i < text.length; i++) {
+    const character = text[i]
+    if (character === ',' || character === ':' || character === '[') values++
+  }
+  return 2 * text.length + values * JSON_VALUE_BYTES
+}
+
+/** Returns a stream of the chunks that charges `memory` for as long as they have not been sent. */
+export function chargedStream(
+  chunks: AsyncIterable<string | Buffer>,
+  response: ServerResponse,
+  memory: Reservation
+): Readable {
+  let chargedBytes = 0
+  let lastChunkBytes = 0
+  const update = (queuedBytes: number) => {
+    const bytes = response.writableLength + queuedBytes
+    memory.charge(bytes - chargedBytes)
+    chargedBytes = bytes
+  }
+  async function* charged() {
+    for await (const chunk of chunks) {
+      lastChunkBytes = Buffer.byteLength(chunk)
+      update(lastChunkBytes)
+      yield chunk
+    }
+  }
+  const stream = Readable.from(charged(), { highWaterMark: 1 })
+  response.on('drain', () => update(stream.readableLength * lastChunkBytes))
+  return stream
+}

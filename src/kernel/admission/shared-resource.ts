@@ -1,0 +1,156 @@
+import type { Clock } from '../clock.js'
+import { Account, type AccountLevel, type Owner } from './account.js'
+import { accountsAboveCeiling, evictionOrder } from './eviction.js'
+import { type Lender, Loan, LoanQueue } from './loan.js'
+import { type ResourceOptions, SharingPolicy, UNAUTHENTICATED } from './policy.js'
+import { type Ledger, Reservation } from './reservation.js'
+
+/** Releasing this much makes the queued loans worth checking. */
+const RELEASED_BYTES_MIN = 16 * 1024
+/** Unused accounts are removed after at least this many have been created, rather than after every call. */
+const PRUNE_INTERVAL_MIN = 1024
+const NAME_LENGTH_MAX = 100
+
+/** Notified when a context has reached a limit. `reason` is the message that the client receives. */
+export type OverloadListener = (kind: 'refused' | 'evicted', context: string, reason: string) => void
+
+/** A resource of the node that clients compete for, such as memory or search processes. See README.md. */
+export class SharedResource implements Ledger, Lender {
+  readonly node: Account
+  readonly #policy: SharingPolicy
+  readonly #loans = new LoanQueue(this)
+  #releasedAmount = 0
+  #createsUntilPrune = PRUNE_INTERVAL_MIN
+  #isEvictionScheduled = false
+
+  constructor(
+    readonly options: ResourceOptions,
+    readonly clock: Clock,
+    private readonly onOverload: OverloadListener = () => {}
+  ) {
+    this.#policy = new SharingPolicy(options)
+    this.node = new Account('node', '', 1, this.#policy.ceilingOf(1))
+  }
+
+  get used(): number {
+    return this.node.used
+  }
+
+  /** Number of loans that are waiting for memory. */
+  get waiting(): number {
+    return this.#loans.size
+  }
+
+  /** Opens an empty reservation. */
+  reserve(owner: Owner): Reservation {
+    return new Reservation(this, owner)
+  }
+
+  accountOf({ context, caller, client }: Owner): Account {
+    if (this.#createsUntilPrune <= 0) {
+      this.node.prune()
+      this.#createsUntilPrune = Math.max(PRUNE_INTERVAL_MIN, countAccounts(this.node))
+    }
+    return this.#child(
+      this.#child(this.#child(this.node, 'context', context), 'caller', caller),
+      'client',
+      client
+    )
+  }
+
+  fits(client: Account, amount: number): boolean {
+    return this.#policy.findExceeded(client, this.node, amount) === undefined
+  }
+
+  change(client: Account, amount: number): void {
+    const isAboveCeiling = client.add(amount)
+    if (amount < 0) this.#onReleased(-amount)
+    else if (isAboveCeiling) this.#scheduleEviction()
+  }
+
+  refuse(client: Account, amount: number, isLoan = false): string {
+    const exceeded = this.#policy.findExceeded(client, this.node, amount, isLoan) ?? client
+    const reason = `${this.#describe(exceeded)} Retry later, or reduce the amount of concurrent work.`
+    this.onOverload('refused', client.parent!.parent!.name, reason)
+    return reason
+  }
+
+  canLend(client: Account, amount: number): boolean {
+    return this.#policy.findExceeded(client, this.node, amount, true) === undefined
+  }
+
+  lend(client: Account, bytes: number, onGranted: () => void, onTimeout: (reason: string) => void): Loan {
+    // The size of a loan is an estimate for the worst case, which must not starve reads on a node with little memory or huge messages.
+    const amount = Math.min(bytes, Math.floor(this.#policy.reserve / 8))
+    const loan = new Loan(this.#loans, client, amount, onGranted, () =>
+      onTimeout(this.refuse(client, amount, true))
+    )
+    this.#loans.request(loan)
+    return loan
+  }
+
+  #child(parent: Account, level: AccountLevel, name: string): Account {
+    let child = parent.children.get(name)
+    if (child !== undefined) return child
+    const share = this.#policy.shareOf(level, name)
+    child = new Account(level, name, share, this.#policy.ceilingOf(share), parent)
+    parent.children.set(name, child)
+    this.#createsUntilPrune--
+    return child
+  }
+
+  #onReleased(amount: number): void {
+    this.#releasedAmount += amount
+    if (this.#releasedAmount < RELEASED_BYTES_MIN) return
+    this.#releasedAmount = 0
+    this.#loans.schedule()
+  }
+
+  /** Evicts asynchronously, because a service may be in the middle of a write and does not expect its calls to end. */
+  #scheduleEviction(): void {
+    if (this.#isEvictionScheduled) return
+    this.#isEvictionScheduled = true
+    queueMicrotask(() => {
+      try {
+        for (const account of accountsAboveCeiling(this.node)) this.#evictFrom(account)
+      } finally {
+        this.#isEvictionScheduled = false
+      }
+    })
+  }
+
+  /** Evicts until the account is well below its ceiling, so that the search for victims is not repeated for every charge. */
+  #evictFrom(account: Account): void {
+    const reason = `${this.#describe(account)} The server has ended this call. Read responses faster, or open fewer calls.`
+    for (const victim of evictionOrder(account)) {
+      if (account.used <= account.ceiling - this.#policy.reserve) return
+      this.onOverload('evicted', victim.owner.context, reason)
+      victim.evict(reason)
+    }
+  }
+
+  /** Describes the limit of an account. The text goes to a client, so it never names an account of anyone else. */
+  #describe(account: Account): string {
+    const { name, max, property, sharePercent } = this.options
+    const total = `The node's limit is ${this.#format(max)}${property === undefined ? '' : ` (${property})`}`
+    if (account.level === 'node') return `This node has reached its limit for ${name}. ${total}.`
+    const usage = `${this.#format(account.used)} in use, ${this.#format(this.#policy.limitOf(account, this.node))} allowed`
+    if (account.level === 'context' && account.name === UNAUTHENTICATED)
+      return `Unauthenticated clients have reached their limit for ${name} (${usage}). ${total}.`
+    const { level } = account
+    const who = `${level[0]!.toUpperCase()}${level.slice(1)} ${account.name.slice(0, NAME_LENGTH_MAX)}`
+    const share = `one ${level} may use ${sharePercent[level]}% of what others leave free (myelin.admission.${level}-percent)`
+    return `${who} has reached its limit for ${name} (${usage}). ${total}, and ${share}.`
+  }
+
+  #format(amount: number): string {
+    if (this.options.unit === 'slots') return String(amount)
+    return amount < 2 ** 20 ? `${amount} bytes` : `${Math.round(amount / 2 ** 20)} MB`
+  }
+}
+
+function countAccounts({ children }: Account): number {
+  let count = 1
+  for (const child of children.values()) count += countAccounts(child)
+  return count
+}

@@ -1,0 +1,28 @@
+import { NO_CONTEXT, type Owner, type Reservation, UNAUTHENTICATED } from '../kernel/index.js'
+import { type CallRights, NO_RIGHTS } from './access/call-rights.js'
+import { ServerError } from './server-error.js'
+
+/**
+ * Returns the owner to which a call's resources are charged. `context` must be one that the caller has been authorized for, or undefined.
+ * Outside a context, each caller counts as a context of its own, so that no caller can use up the share of another.
+ */
+export function ownerOf(context: string | undefined, rights: CallRights, client: string): Owner {
+  if (rights === NO_RIGHTS) return unauthenticatedOwner(client)
+  if (!rights.isIdentified) return { context: context ?? NO_CONTEXT, caller: client, client }
+  const caller = rights.identity.id
+  return { context: context ?? `<${caller}>`, caller, client }
+}
+
+export function unauthenticatedOwner(client: string): Owner {
+  return { context: UNAUTHENTICATED, caller: client, client }
+}
+
+/** Creates the AXONIQ-1900 error for an `amount` that does not fit, and counts the refusal. */
+export function overloadError(reservation: Reservation, amount = 0): ServerError {
+  return new ServerError('AXONIQ-1900', reservation.refuse(amount))
+}
+
+/** Charges `amount`, or throws AXONIQ-1900 if it does not fit. With an amount of 0, throws if the owner is above a limit. */
+export function admit(reservation: Reservation, amount = 0): void {
+  if (!reservation.tryCharge(amount)) throw overloadError(reservation, amount)
+}

@@ -1,0 +1,182 @@
+import t from 'tap'
+import {
+  AdmissionControl,
+  ManualClock,
+  type Owner,
+  type Reservation,
+  UNAUTHENTICATED
+} from '../../../src/kernel/index.js'
+import { Random } from '../../hostile/support/random.js'
+import { exhaust, MIB, testOwner } from '../../support/admission.js'
+
+const owner = (context: string, caller: string, client: string): Owner => ({ context, caller, client })
+
+function setUp() {
+  const clock = new ManualClock()
+  const warnings: unknown[] = []
+  const log = { warn: (fields: unknown) => void warnings.push(fields) }
+  const admission = new AdmissionControl({ memoryBytesMax: 1024 * MIB, clock, log })
+  const metric = (name: string, context?: string) =>
+    [...admission.measurements()].find(
+      one => one.name === `myelin.admission.${name}` && one.tags?.context === context
+    )?.value
+  return { admission, memory: admission.memory, clock, warnings, metric }
+}
+
+t.test(
+  'a client, a caller and a context each get their share, and a refusal names the one that is used up',
+  async t => {
+    const { memory } = setUp()
+    const levels = [
+      [
+        owner('shop', 'app', 'a'),
+        512,
+        /^Client a has .*512 MB allowed.*1024 MB \(myelin.admission.memory-max\).*50%.*client-percent/
+      ],
+      [owner('shop', 'app', 'b'), 614, /^Caller app has .*caller-percent/],
+      [owner('shop', 'other app', 'c'), 768, /^Context shop has .*context-percent/],
+      [owner('bank', 'app', 'd'), 768 + 128, /^Client d has/]
+    ] as const
+    for (const [who, totalMebibytes, message] of levels) {
+      const reservation = memory.reserve(who)
+      exhaust(reservation)
+      t.equal(Math.floor(memory.used / MIB), totalMebibytes)
+      t.match(reservation.refuse(1), message)
+    }
+  }
+)
+
+t.test('light clients are still served when their caller is full, but only up to a reserve', async t => {
+  const { memory } = setUp()
+  for (const client of ['a', 'b']) exhaust(memory.reserve(owner('shop', 'app', client)))
+  const amounts = ['c', 'd', 'e', 'f', 'g'].map(client =>
+    exhaust(memory.reserve(owner('shop', 'app', client)))
+  )
+  t.same(amounts, [16 * MIB, 16 * MIB, 16 * MIB, 16 * MIB, 64 * 1024])
+})
+
+t.test('unauthenticated clients together get a small share', async t => {
+  const { memory } = setUp()
+  for (let i = 0; i < 100; i++) exhaust(memory.reserve(testOwner(`client ${i}`, UNAUTHENTICATED)))
+  t.ok(memory.used < 110 * MIB)
+})
+
+t.test('slots are never overcommitted, and one context never gets all of them', async t => {
+  const searches = setUp().admission.slots({ name: 'searches', max: 8 })
+  const take = (context: string) =>
+    Array.from({ length: 10 }, (_, i) => searches.reserve(testOwner(`${i}`, context))).filter(slot =>
+      slot.tryCharge(1)
+    ).length
+  t.same(['a', 'b', 'c', 'd'].map(take), [6, 1, 1, 0])
+})
+
+t.test('eviction takes the largest amounts of the heaviest owner, and stops below the ceiling', async t => {
+  const { memory, metric } = setUp()
+  const evicted: string[] = []
+  const hold = (name: string, who: Owner, mebibytes: number, isEvictable = true) => {
+    const reservation = memory.reserve(who)
+    if (isEvictable) reservation.onEvict(() => evicted.push(name))
+    reservation.charge(mebibytes * MIB)
+  }
+  hold('queue', owner('bank', 'handlers', 'a'), 600, false)
+  hold('innocent', owner('bank', 'app', 'b'), 1)
+  hold('light', owner('shop', 'app', 'c'), 10)
+  for (const mebibytes of [100, 300, 160]) hold(`heavy ${mebibytes}`, owner('shop', 'app', 'd'), mebibytes)
+  t.same(evicted, [], 'not while a service may be writing')
+  await Promise.resolve()
+  t.same([evicted, memory.used / MIB, metric('evicted', 'shop')], [['heavy 300'], 871, 1])
+})
+
+t.test('loans leave half of a share to other work, and are granted round-robin between clients', async t => {
+  const { memory, clock, metric } = setUp()
+  const granted: string[] = []
+  const reserve = (client: string) => memory.reserve(owner('shop', 'app', client))
+  const [a, b] = [reserve('a'), reserve('b')]
+  const first = Array.from({ length: 40 }, () => a.borrow(8 * MIB, () => {}))
+  t.equal(first.filter(({ isGranted }) => isGranted).length, 32)
+  t.ok(a.fits(250 * MIB))
+  for (const loan of first) loan.repay()
+
+  const held = [exhaust(a), exhaust(b)]
+  const borrow = (name: string, from: Reservation) => from.borrow(MIB, () => granted.push(name))
+  const loans = [borrow('a1', a), borrow('a2', a), borrow('a3', a), borrow('b1', b), borrow('b2', b)]
+  loans[1]!.repay()
+  t.equal(metric('waiting'), 4)
+  a.release(held[0]!)
+  b.release(held[1]!)
+  clock.advance(0)
+  await new Promise(resolve => setImmediate(resolve))
+  t.same(granted, ['a1', 'b1', 'a3', 'b2'])
+  for (const loan of loans) loan.repay()
+  t.same([memory.used, memory.node.borrowed, memory.waiting], [0, 0, 0])
+})
+
+t.test('a call whose client is granted no loan for a minute is evicted', async t => {
+  const { memory, clock } = setUp()
+  exhaust(memory.reserve(testOwner()))
+  const call = memory.reserve(testOwner())
+  let reason = ''
+  call.onEvict(text => (reason = text))
+  call.borrow(MIB, () => t.fail('granted'))
+  clock.advance(59_000)
+  t.equal(reason, '')
+  clock.advance(1000)
+  t.match(reason, /client-percent/)
+  t.equal(memory.waiting, 0)
+})
+
+t.test(
+  'refusals are counted, logged once a minute, and reported as a problem of their context for a while',
+  async t => {
+    const { admission, memory, clock, warnings, metric } = setUp()
+    const reservation = memory.reserve(testOwner('a', 'shop'))
+    exhaust(reservation)
+    for (let i = 0; i < 3; i++) reservation.refuse(1)
+    memory.reserve(testOwner('b', UNAUTHENTICATED)).refuse(1)
+    t.same([metric('refused', 'shop'), metric('used', 'shop'), warnings.length], [3, 512 * MIB, 2])
+    t.match(admission.check(), {
+      status: 'WARN',
+      problems: { length: 1, 0: { context: 'shop', kind: 'limitReached' } }
+    })
+    clock.advance(30_000)
+    t.equal(admission.check().status, 'UP')
+  }
+)
+
+t.test(
+  'after any sequence of operations, closing everything leaves nothing, and old accounts are removed',
+  async t => {
+    const { memory } = setUp()
+    const random = new Random(1)
+    const open: Reservation[] = []
+    const anyOwner = () => owner(`${random.below(3)}`, `${random.below(3)}`, `${random.below(100_000)}`)
+    for (let step = 0; step < 50_000; step++) {
+      const index = random.below(50)
+      open[index] ??= memory.reserve(anyOwner())
+      const reservation = open[index]
+      const amount = random.below(40 * MIB)
+      const operations = [
+        () => reservation.tryCharge(amount),
+        () => reservation.release(amount),
+        () => reservation.transfer(anyOwner()),
+        () => reservation.borrow(amount, () => {}).repay(),
+        () => reservation.close(),
+        () => {
+          open[index] = reservation.fork()
+          reservation.close()
+        }
+      ]
+      operations[random.below(operations.length)]!()
+      if (memory.used > (1024 + 64) * MIB) t.fail(`${memory.used} bytes were admitted at step ${step}`)
+    }
+    t.equal(
+      memory.used,
+      open.reduce((sum, { amount }) => sum + amount, 0)
+    )
+    const clients = [...memory.node.children.values()].flatMap(({ children }) => [...children.values()])
+    t.ok(clients.reduce((sum, { children }) => sum + children.size, 0) < 1200)
+    for (const reservation of open) reservation.close()
+    t.equal(memory.used, 0)
+    t.ok(memory.node.prune())
+  }
+)

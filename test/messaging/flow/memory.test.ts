@@ -1,0 +1,112 @@
+import t from 'tap'
+import { silentLogger } from '../../../src/kernel/index.js'
+import { MessageTimers } from '../../../src/messaging/flow/message-timers.js'
+import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
+import { wrapMessage } from '../../../src/wire/index.js'
+import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
+import { dispatchMany, handler } from '../command-fixtures.js'
+import { CommandResponses, command, defaultOptions, messagingWith, testNode } from '../fixtures.js'
+import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../query/fixtures.js'
+
+const LARGE = 'x'.repeat(100_000)
+/** The `payload` field of a `QueryRequest`. */
+const LARGE_PAYLOAD = wrapMessage(4, wrapMessage(3, Buffer.from(LARGE)))
+const LARGE_META_DATA = { large: { data: { $case: 'textValue', value: LARGE } } } as const
+
+function commandsWithLittleMemory() {
+  const admission = smallAdmission(4 * MIB)
+  return {
+    commands: messagingWith({}, testNode, silentLogger, admission).messaging.commands,
+    memory: admission.memory
+  }
+}
+
+t.test('a handler that takes no commands fills only its own share of memory', async t => {
+  const { commands, memory } = commandsWithLittleMemory()
+  const stuck = handler(commands, { permits: 0 })
+  const responses = new CommandResponses()
+  dispatchMany(commands, 30, responses, {
+    metaData: LARGE_META_DATA
+  })
+  t.same(responses.codes, Array(10).fill('AXONIQ-1900'))
+  t.match(responses.all[0]?.errorMessage?.message, /command queue.*myelin\.admission\.client-percent/)
+  const healthy = handler(commands, { clientId: 'healthy', names: ['bill'] })
+  dispatchMany(commands, 10, responses, {
+    name: 'bill',
+    metaData: LARGE_META_DATA
+  })
+  t.equal(healthy.out.written.length, 10)
+  for (const { stream } of [stuck, healthy]) stream.close('gone')
+  t.equal(memory.used, 0)
+})
+
+t.test('a delivered command is charged only for what the router still holds', async t => {
+  const { commands, memory } = commandsWithLittleMemory()
+  const { out } = handler(commands, { permits: 100 })
+  const responses = new CommandResponses()
+  dispatchMany(commands, 100, responses, {
+    metaData: LARGE_META_DATA
+  })
+  t.same([out.written.length, responses.codes], [100, []])
+  t.ok(memory.used > 0 && memory.used < 200_000)
+})
+
+t.test(
+  'queries are charged to their handler until it completes them, and so are retained error responses',
+  async t => {
+    const admission = smallAdmission(MIB)
+    const { queries } = queriesWith({}, admission)
+    const queryHandler = new Handler(queries)
+    const callers = ['a', 'b', 'c', 'd', 'e', 'f'].map(id => {
+      const caller = new Caller()
+      queries.query('default', Buffer.concat([queryRequest({ id }), LARGE_PAYLOAD]), caller)
+      return caller
+    })
+    for (const id of ['a', 'b']) {
+      queryHandler.fail(id, id === 'a' ? LARGE.repeat(2) : 'small')
+      queryHandler.complete(id)
+    }
+    for (const id of ['c', 'd', 'e']) queryHandler.complete(id)
+    t.same(
+      callers.map(({ results }) => results[0]?.slice(0, 11)),
+      ['AXONIQ-1900', 'small', undefined, undefined, undefined, 'AXONIQ-1900']
+    )
+    t.equal(admission.memory.used, 0)
+  }
+)
+
+t.test('subscription queries are charged to their subscriber', async t => {
+  const { memory } = smallAdmission(MIB)
+  const { queries } = queriesWith()
+  new Handler(queries)
+  const [first, second] = [new Subscriber(queries), new Subscriber(queries)]
+  first.memory = memory.reserve(testOwner())
+  second.memory = memory.reserve(testOwner())
+  first.subscribe('a')
+  t.ok(memory.used > 0)
+  exhaust(second.memory)
+  second.subscribe('b')
+  t.equal(first.outcome, 'open')
+  t.match(second.error, { code: 'AXONIQ-1900' })
+  first.unsubscribe('a')
+  t.equal(first.memory.amount, 0)
+})
+
+t.test('a context that fills the capacity for commands does not stop the commands of another', async t => {
+  const { commands } = messagingWith({
+    commands: { ...defaultOptions.commands, inProgressMax: 20 }
+  }).messaging
+  handler(commands)
+  const other = handler(commands, { context: 'other' })
+  const responses = new CommandResponses()
+  dispatchMany(commands, 21, responses)
+  commands.dispatch('other', command(), responses.reply)
+  t.same([responses.codes, other.out.written.length], [['AXONIQ-1900'], 1])
+})
+
+t.test('statistics do not retain huge names', async t => {
+  const [timers, counts] = [new MessageTimers(), new SubscriptionCountTable()]
+  timers.record('default', 'order', LARGE, 'handler', 1)
+  counts.get(LARGE)
+  t.same([[...timers.values()].length, [...counts.entries()].length], [0, 0])
+})
