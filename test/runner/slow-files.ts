@@ -137,7 +137,8 @@ export const SLOW_FILES = [
   'test/wire/http2/h2spec.test.ts',
   'test/wire/interception.test.ts',
   'test/wire/scan.test.ts',
-  'test/wire/splice.test.ts'
+  'test/wire/splice.test.ts',
+  'test/wire/validation.test.ts'
 ]
 
 /** Slow files that always run, so that `npm test` covers a real client, a restart and a multi-process cluster. */
