@@ -81,7 +81,9 @@ function describeProcessor(
       instances.some(({ isInError }) => isInError) || trackers.some(({ errorState }) => errorState !== ''),
     isKeptBalanced: status.isKeptBalanced,
     warnings: isStreaming ? processorWarnings(status) : [],
-    segments: trackers.map(segment => ({ ...segment, behindEvents: eventsAfter(segment.tokenPosition) })),
+    segments: trackers.map(segment =>
+      Object.assign(segment, { behindEvents: eventsAfter(segment.tokenPosition) })
+    ),
     behindEvents,
     behindMs: behindEvents === 0 ? 0 : behindMs
   }

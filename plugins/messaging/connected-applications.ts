@@ -1,3 +1,4 @@
+import { groupBy } from '../../src/kernel/index.js'
 import type { Messaging, ProcessorStatus } from '../../src/messaging/index.js'
 import {
   type ClientApplication,
@@ -5,7 +6,15 @@ import {
   ContextId
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
+import {
+  decodeMessage,
+  encodeMessage,
+  messageSchema,
+  ServerError,
+  validateMessage
+} from '../../src/wire/index.js'
+
+const REQUEST_SCHEMA = messageSchema('admin.ContextId')
 
 /** Implements `GetConnectedApplicationsByContext`, the only `ApplicationAdminService` rpc that is not about registered applications. */
 export function connectedApplicationsService(messaging: Messaging): GrpcService {
@@ -14,6 +23,7 @@ export function connectedApplicationsService(messaging: Messaging): GrpcService 
       unaryMethod(
         '/io.axoniq.axonserver.grpc.admin.ApplicationAdminService/GetConnectedApplicationsByContext',
         async (request, call) => {
+          validateMessage(request, REQUEST_SCHEMA)
           const context = decodeMessage(ContextId, request).contextName || call.context
           call.rights.check(context)
           return encodeMessage(ConnectedApplicationOverview, await overviewOf(messaging, context))
@@ -38,50 +48,54 @@ async function overviewOf(
     activity.list('queryHandlers'),
     processors.list()
   ])
+  const byComponent = <Row extends { context: string; componentName: string }>(rows: readonly Row[]) =>
+    groupBy(
+      rows.filter(row => row.context === context),
+      row => row.componentName
+    )
+  const clientsOf = byComponent(clients.rows)
+  const commandHandlersOf = byComponent(commandHandlers.rows)
+  const queryHandlersOf = byComponent(queryHandlers.rows)
+  const reportsOf = groupBy(
+    statuses.filter(status => status.context === context).flatMap(toReports),
+    report => report.streamId
+  )
   const applicationOf = (name: string): ClientApplication => {
-    const isOwn = (row: { context: string; componentName: string }) =>
-      row.context === context && row.componentName === name
-    const responseTypes = new Map<string, string[]>()
-    for (const query of queryHandlers.rows.filter(isOwn).flatMap(({ queries }) => queries))
-      responseTypes.set(
-        query.name,
-        distinct([...(responseTypes.get(query.name) ?? []), ...query.resultNames])
-      )
+    const queries = groupBy(queryHandlersOf.get(name)?.flatMap(row => row.queries) ?? [], query => query.name)
     return {
       name,
-      clients: clients.rows.filter(isOwn).map(({ clientId, node, streamId }) => ({
+      clients: clientsOf.get(name)!.map(({ clientId, node, streamId }) => ({
         name: clientId,
         node,
-        processors: reportsOf(statuses, streamId)
+        processors: reportsOf.get(streamId) ?? []
       })),
-      commands: distinct(commandHandlers.rows.filter(isOwn).flatMap(({ commands }) => commands)),
-      queries: [...responseTypes].map(([request, responseTypes]) => ({ request, responseTypes }))
+      commands: distinct(commandHandlersOf.get(name)?.flatMap(row => row.commands) ?? []),
+      queries: [...queries].map(([request, rows]) => ({
+        request,
+        responseTypes: distinct(rows.flatMap(row => row.resultNames))
+      }))
     }
   }
-  const names = clients.rows.filter(row => row.context === context).map(({ componentName }) => componentName)
   return {
     nodes: nodes.map(({ name }) => name).filter(name => !clients.silent.includes(name)),
-    applications: distinct(names).map(applicationOf)
+    applications: distinct([...clientsOf.keys()]).map(applicationOf)
   }
 }
 
-function reportsOf(statuses: readonly ProcessorStatus[], streamId: string) {
-  return statuses.flatMap(status =>
-    status.instances
-      .filter(({ client }) => client.streamId === streamId)
-      .map(instance => ({
-        processorName: status.name,
-        mode: status.mode,
-        tokenStoreIdentifier: status.tokenStoreIdentifier,
-        isStreamingProcessor: status.isStreaming,
-        loadBalancingStrategyName: status.loadBalancingStrategy,
-        activeThreads: instance.activeThreads,
-        availableThreads: instance.availableThreads,
-        running: instance.isRunning,
-        error: instance.isInError,
-        segmentStatus: [...instance.segments]
-      }))
-  )
+function toReports(status: ProcessorStatus) {
+  return status.instances.map(instance => ({
+    streamId: instance.client.streamId,
+    processorName: status.name,
+    mode: status.mode,
+    tokenStoreIdentifier: status.tokenStoreIdentifier,
+    isStreamingProcessor: status.isStreaming,
+    loadBalancingStrategyName: status.loadBalancingStrategy,
+    activeThreads: instance.activeThreads,
+    availableThreads: instance.availableThreads,
+    running: instance.isRunning,
+    error: instance.isInError,
+    segmentStatus: [...instance.segments]
+  }))
 }
 
 function distinct(names: readonly string[]): string[] {

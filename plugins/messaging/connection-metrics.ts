@@ -2,7 +2,7 @@ import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
 /** Returns the metrics of connected applications. */
-export function connectionMetrics({ clients, instructions, topology }: Messaging): MetricsSource {
+export function connectionMetrics({ clients, instructions, slicer, topology }: Messaging): MetricsSource {
   return {
     *measurements() {
       const { connects, disconnects, connectedMs, longestMs } = clients.stats
@@ -34,6 +34,11 @@ export function connectionMetrics({ clients, instructions, topology }: Messaging
         'myelin.instructions.awaited',
         'Outstanding client responses to instructions',
         instructions.awaited
+      )
+      yield gauge(
+        'myelin.messaging.deferred',
+        'Registrations, reports and lists waiting for a later turn of the event loop',
+        slicer.waiting
       )
       yield gauge(
         'myelin.topology.subscribers',

@@ -25,14 +25,14 @@ export interface HandlerProtocol<S> {
   refuseOther?(stream: S, message: Buffer, error: unknown): void
 }
 
-export type ServeHandlerOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log'>
+export type ServeHandlerOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log' | 'slicer'>
 
 /** Returns the listener that applies the instructions of an `OpenStream` call to its handler stream. */
 export function serveHandler<S extends HandlerStream>(
   call: StreamCall,
   stream: S,
   protocol: HandlerProtocol<S>,
-  { nodeName, log }: ServeHandlerOptions
+  options: ServeHandlerOptions
 ): StreamListener {
   const { schema, fields } = protocol
   const process = (field: number, request: Buffer, retained: RegistrationMemoryTracker): boolean => {
@@ -42,8 +42,8 @@ export function serveHandler<S extends HandlerStream>(
         return true
       case FIELDS.flowControl: {
         const { clientId, permits } = decodeMessage(FlowControl, request)
-        retained.identify(request)
         stream.addPermits(clientId, permits)
+        retained.identify(request)
         return true
       }
       case FIELDS.subscribe: {
@@ -69,6 +69,19 @@ export function serveHandler<S extends HandlerStream>(
     if (response.length > 0) stream.refuseResponse(response, error)
     else protocol.refuseOther?.(stream, message, error)
   }
+  // The first flow control instruction may identify the stream, which is not cheap.
+  const isUrgent = (field: number) =>
+    field > FIELDS.flowControl || (field === FIELDS.flowControl && stream.streamId !== '')
   const sender = `${stream.kind} handler`
-  return new InstructionStream({ call, stream, schema, fields, nodeName, log, sender, process, refuse })
+  return new InstructionStream({
+    call,
+    stream,
+    schema,
+    fields,
+    sender,
+    process,
+    refuse,
+    isUrgent,
+    ...options
+  })
 }

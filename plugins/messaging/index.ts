@@ -91,5 +91,6 @@ export default definePlugin({
 
 function serveOptions(services: Services) {
   const log = services.get(Logger).child({ logger: 'io.axoniq.axonserver.grpc' })
-  return { nodeName: services.get(MessagingToken).node.name, log }
+  const { node, slicer } = services.get(MessagingToken)
+  return { nodeName: node.name, log, slicer }
 }

@@ -11,7 +11,7 @@ export class InstructionAcks {
   #hasBackpressure = false
 
   constructor(
-    private readonly call: StreamCall,
+    private readonly call: Pick<StreamCall, 'write' | 'pause' | 'resume'>,
     /** The number of the `ack` field in messages to the client. */
     private readonly ackField: number,
     private readonly nodeName: string

@@ -1,5 +1,5 @@
 import type { Logger } from '../../src/kernel/index.js'
-import { checkName, peekName } from '../../src/messaging/index.js'
+import { checkName, peekName, type TimeSlicer } from '../../src/messaging/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import {
@@ -42,6 +42,9 @@ export interface InstructionStreamOptions {
   readonly fields: InstructionFieldNumbers
   readonly nodeName: string
   readonly log: Logger
+  readonly slicer: TimeSlicer
+  /** Returns whether the `oneof` member with the number `field` is cheap and on the path of a message, so that it bypasses the slicer. */
+  readonly isUrgent: (field: number) => boolean
   /** The kind of client, for log messages; for example `command handler`. */
   readonly sender: string
   /** Processes the `oneof` member with the number `field`. Returns false if the field is unknown. */
@@ -54,37 +57,52 @@ export interface InstructionStreamOptions {
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
   readonly #retained: RegistrationMemoryTracker
+  /** The work that waits for the slicer, in order. The call is paused meanwhile, so this holds little more than one message. */
+  readonly #backlog: (() => void)[] = []
+  #isBacklogged = false
+  /** Number of reasons for which the call is paused. */
+  #pauses = 0
   #clientErrors = 0
 
   constructor(private readonly options: InstructionStreamOptions) {
     const { call, fields, nodeName } = options
-    this.#acks = new InstructionAcks(call, fields.outboundAck, nodeName)
+    const flow = {
+      write: (ack: Buffer) => call.write(ack),
+      pause: () => this.#pause(),
+      resume: () => this.#resume()
+    }
+    this.#acks = new InstructionAcks(flow, fields.outboundAck, nodeName)
     this.#retained = new RegistrationMemoryTracker(call)
   }
 
   /** Processes one message. An error affects only that message, and the stream stays open. */
   onMessage(message: Buffer): void {
-    const { schema, fields, refuse } = this.options
-    let isValid = false
+    const { schema, fields, isUrgent, refuse } = this.options
+    let envelope: ReturnType<typeof scanEnvelope>
     try {
       validateMessage(message, schema)
-      const { field, start, end, instructionId } = scanEnvelope(message, fields.instructionId)
-      checkName('instruction id', instructionId)
-      isValid = true
-      this.#receive(field, message.subarray(start, end), instructionId)
+      envelope = scanEnvelope(message, fields.instructionId)
+      checkName('instruction id', envelope.instructionId)
     } catch (error) {
-      this.#logError(error)
-      this.#acks.failed(peekName(message, fields.instructionId), error)
-      if (!isValid) refuse?.(message, error)
+      this.#schedule(() => {
+        this.#fail(peekName(message, fields.instructionId), error)
+        refuse?.(message, error)
+      })
+      return
     }
+    const { field, start, end, instructionId } = envelope
+    const request = message.subarray(start, end)
+    if (this.#backlog.length === 0 && isUrgent(field)) this.#receive(field, request, instructionId)
+    else this.#schedule(() => this.#receive(field, request, instructionId))
   }
 
   onHalfClose(): void {
-    this.options.stream.terminate('closed by the client')
+    this.#schedule(() => this.options.stream.terminate('closed by the client'))
   }
 
+  /** Closing is sliced too, because one lost connection can end thousands of streams. */
   onCancel(): void {
-    this.options.stream.close('connection lost')
+    this.#schedule(() => this.options.stream.close('connection lost'))
   }
 
   onDrain(): void {
@@ -92,11 +110,52 @@ export class InstructionStream implements StreamListener {
     this.options.stream.resume()
   }
 
+  /** Runs `task` after the earlier tasks of this stream, and stops reading from the client while any are waiting. */
+  #schedule(task: () => void): void {
+    if (this.#backlog.push(task) === 1) this.#runNext()
+    if (this.#backlog.length === 0 || this.#isBacklogged) return
+    this.#isBacklogged = true
+    this.#pause()
+  }
+
+  #runNext(): void {
+    this.options.slicer.run(this.options.call.context, () => {
+      try {
+        this.#backlog[0]!()
+      } catch (error) {
+        this.#logError(error)
+      }
+      this.#backlog.shift()
+      if (this.#backlog.length > 0) this.#runNext()
+      else if (this.#isBacklogged) {
+        this.#isBacklogged = false
+        this.#resume()
+      }
+    })
+  }
+
+  #pause(): void {
+    if (this.#pauses++ === 0) this.options.call.pause()
+  }
+
+  #resume(): void {
+    if (--this.#pauses === 0) this.options.call.resume()
+  }
+
   /** Acknowledges an instruction only after processing it, because clients expect messages once a registration is acknowledged. */
   #receive(field: number, request: Buffer, instructionId: string): void {
-    if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
-    if (this.options.process(field, request, this.#retained)) this.#acks.received(instructionId)
-    else this.#acks.unsupported(instructionId)
+    try {
+      if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
+      if (this.options.process(field, request, this.#retained)) this.#acks.received(instructionId)
+      else this.#acks.unsupported(instructionId)
+    } catch (error) {
+      this.#fail(instructionId, error)
+    }
+  }
+
+  #fail(instructionId: string, error: unknown): void {
+    this.#logError(error)
+    this.#acks.failed(instructionId, error)
   }
 
   #logError(error: unknown): void {
@@ -113,9 +172,9 @@ export class InstructionStream implements StreamListener {
 
   #logAck({ instructionId, error }: InstructionAck): void {
     const { log, sender, stream } = this.options
-    if (error?.errorCode !== 'AXONIQ-1002') return
+    if (error?.errorCode !== 'AXONIQ-1002' || ++this.#clientErrors > WARNINGS_MAX) return
     log.warn(
-      { clientId: stream.clientId, instructionId },
+      { clientId: stream.clientId, instructionId: instructionId.slice(0, 100) },
       `a ${sender} rejected an instruction as unsupported`
     )
   }

@@ -54,6 +54,7 @@ export function messagingOptions(settings: Settings): MessagingOptions {
     },
     peers: peerOptions(settings),
     metricsWindowMs: settings.number(`${PREFIX}.metrics-interval`),
+    entriesPerContextMax: settings.number('myelin.messaging.entries-per-context-max'),
     processorInfoTimeoutMs: settings.number(`${PREFIX}.processor-info-timeout`)
   }
 }

@@ -3,11 +3,12 @@ import type { ClientSession, Messaging } from '../../src/messaging/index.js'
 import { InstructionAck, InstructionResult } from '../../src/wire/generated/common.js'
 import { ClientIdentification, EventProcessorInfo, PlatformInfo } from '../../src/wire/generated/control.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, messageSchema } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, messageSchema, validateMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 import type { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
+const IDENTIFICATION_SCHEMA = messageSchema('control.ClientIdentification')
 const INSTRUCTION_SCHEMA = messageSchema('control.PlatformInboundInstruction')
 /** Field numbers of `PlatformInboundInstruction` in control.proto. `outboundAck` is `PlatformOutboundInstruction.ack`. */
 const FIELDS = {
@@ -38,7 +39,16 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         },
         handle: (request, call) => {
           call.rights.check(call.context)
-          call.reply(directClient(messaging, call.context, decodeMessage(ClientIdentification, request)))
+          validateMessage(request, IDENTIFICATION_SCHEMA)
+          messaging.slicer
+            .call(
+              () =>
+                call.reply(
+                  directClient(messaging, call.context, decodeMessage(ClientIdentification, request))
+                ),
+              call.context
+            )
+            .catch((error: unknown) => call.fail(error))
         }
       },
       {
@@ -64,7 +74,7 @@ function directClient(
 }
 
 /** Opens the platform stream of a client. */
-function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger): StreamListener {
+function openStream(call: StreamCall, { platform, node, slicer }: Messaging, log: Logger): StreamListener {
   const session = platform.openStream(call.context, call)
   return new InstructionStream({
     call,
@@ -73,7 +83,9 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
     fields: FIELDS,
     nodeName: node.name,
     log,
+    slicer,
     sender: 'client',
+    isUrgent: field => field === FIELDS.heartbeat,
     process: (field, request, retained) => receive(session, retained, field, request)
   })
 }
@@ -90,15 +102,13 @@ function receive(
       session.heartbeat()
       return true
     case FIELDS.eventProcessorInfo: {
-      const info = decodeMessage(EventProcessorInfo, request)
-      session.processorInfo(info)
-      retained.replace(info.processorName, request)
+      session.processorInfo(decodeMessage(EventProcessorInfo, request), retained.charge)
       return true
     }
     case FIELDS.register: {
-      retained.identify(request)
       const client = decodeMessage(ClientIdentification, request)
       session.register({ ...client, tags: new Map(Object.entries(client.tags)) })
+      retained.identify(request, Object.keys(client.tags).length)
       return true
     }
     case FIELDS.ack:

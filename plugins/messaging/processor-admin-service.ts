@@ -1,5 +1,6 @@
 import {
   BALANCING_STRATEGIES,
+  checkName,
   type InstructionOutcome,
   type Messaging,
   type ProcessorIdentity,
@@ -26,13 +27,32 @@ import {
   type ServerCall,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
+import {
+  type Codec,
+  decodeMessage,
+  encodeMessage,
+  type MessageSchema,
+  messageSchema,
+  type Operation,
+  validateMessage
+} from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
 
+const readMove = requestReader(MoveSegment, messageSchema('admin.MoveSegment'))
+const readComponent = requestReader(Component, messageSchema('Component'))
+const readBalance = requestReader(LoadBalanceRequest, messageSchema('admin.LoadBalanceRequest'))
+const readIdentifier = requestReader(
+  EventProcessorIdentifier,
+  messageSchema('admin.EventProcessorIdentifier')
+)
+
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.admin.EventProcessorAdminService`. */
 export function processorAdminService({ processors, processorBalancer }: Messaging): GrpcService {
-  const encode = (status: ProcessorStatus) => toMessage(status, processorBalancer.strategyOf(status))
+  // Encodes each message only when the caller is ready for it.
+  function* encode(statuses: readonly ProcessorStatus[]) {
+    for (const status of statuses) yield toMessage(status, processorBalancer.strategyOf(status))
+  }
   return {
     methods: [
       action('PauseEventProcessor', 'PAUSE_EVENT_PROCESSOR', processor => processors.pause(processor)),
@@ -44,25 +64,25 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
         processors.merge(processor)
       ),
       unary('MoveEventProcessorSegment', 'MOVE_EVENT_PROCESSOR_SEGMENT', async (request, call) => {
-        const { eventProcessor, segment, targetClientId } = decodeMessage(MoveSegment, request)
+        const { eventProcessor, segment, targetClientId } = readMove(request)
         return actionResult(
           await processors.move(resolveProcessor(eventProcessor, call), segment, targetClientId)
         )
       }),
       serverStream('GetAllEventProcessors', 'GET_EVENT_PROCESSORS', async (_request, call) =>
-        visible(await processors.list(), call).map(encode)
+        encode(visible(await processors.list(), call))
       ),
       serverStream('GetEventProcessorsByComponent', 'GET_EVENT_PROCESSORS', async (request, call) => {
-        const { component } = decodeMessage(Component, request)
-        return visible(await processors.ofComponent(component), call).map(encode)
+        const { component } = readComponent(request)
+        return encode(visible(await processors.ofComponent(component), call))
       }),
       serverStream('LoadBalanceProcessor', 'REBALANCE_PROCESSOR', async (request, call) => {
-        const { processor, strategy } = decodeMessage(LoadBalanceRequest, request)
+        const { processor, strategy } = readBalance(request)
         await processors.balance(resolveProcessor(processor, call), strategy)
         return []
       }),
       serverStream('SetAutoLoadBalanceStrategy', 'SET_EVENT_PROCESSOR_STRATEGY', async (request, call) => {
-        const { processor, strategy } = decodeMessage(LoadBalanceRequest, request)
+        const { processor, strategy } = readBalance(request)
         await processorBalancer.setStrategy(resolveProcessor(processor, call), strategy)
         return []
       }),
@@ -75,13 +95,20 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
   }
 }
 
+function requestReader<T>(codec: Codec<T>, schema: MessageSchema): (request: Buffer) => T {
+  return request => {
+    validateMessage(request, schema)
+    return decodeMessage(codec, request)
+  }
+}
+
 function action(
   method: string,
   operation: Operation,
   perform: (processor: ProcessorIdentity) => Promise<InstructionOutcome>
 ): GrpcMethod {
   return unary(method, operation, async (request, call) =>
-    actionResult(await perform(resolveProcessor(decodeMessage(EventProcessorIdentifier, request), call)))
+    actionResult(await perform(resolveProcessor(readIdentifier(request), call)))
   )
 }
 
@@ -97,7 +124,7 @@ function unary(
 function serverStream(
   method: string,
   operation: Operation,
-  handler: (request: Buffer, call: ServerCall) => Promise<Buffer[]>
+  handler: (request: Buffer, call: ServerCall) => Promise<Iterable<Buffer>>
 ): GrpcMethod {
   return listStreamMethod(`${SERVICE}/${method}`, handler, { anyContext: true, operation })
 }
@@ -122,6 +149,7 @@ function resolveProcessor(
 ): ProcessorIdentity {
   const { processorName = '', tokenStoreIdentifier = '', contextName = '' } = identifier ?? {}
   const context = contextName === '' ? call.context : contextName
+  for (const name of [context, processorName, tokenStoreIdentifier]) checkName('name', name)
   call.rights.check(context)
   return { name: processorName, tokenStoreIdentifier, context }
 }

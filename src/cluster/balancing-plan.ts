@@ -1,13 +1,17 @@
-import { type AutoBalancedProcessors, isSameProcessor, type ProcessorIdentity } from '../messaging/index.js'
+import { type AutoBalancedProcessors, type ProcessorIdentity, processorKey } from '../messaging/index.js'
 import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
 /** Creates an `AutoBalancedProcessors` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
 export function createBalancingPlan(cluster: Cluster, node: string): AutoBalancedProcessors {
+  // A record is replaced when it changes. Lists ask about every processor, so a linear search would make them quadratic.
+  const keysByRecord = new WeakMap<ContextRecord, ReadonlySet<string>>()
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)
-    return record !== undefined && balancedIn(record).some(one => isSameProcessor(one, processor))
+    if (record?.balanced === undefined) return false
+    if (!keysByRecord.has(record)) keysByRecord.set(record, new Set(balancedIn(record).map(processorKey)))
+    return keysByRecord.get(record)!.has(processorKey(processor))
   }
   return {
     includes,

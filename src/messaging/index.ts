@@ -6,6 +6,7 @@ export { CommandRouter } from './command/command-router.js'
 export type { PendingCommand } from './command/pending-command.js'
 export type { MessageTimer } from './flow/message-timers.js'
 export type { OutboundStream } from './flow/outbound-stream.js'
+export { TimeSlicer } from './flow/time-slicer.js'
 export { encodeErrorResponse, failureOf } from './handlers/error-response.js'
 export type { FailedMessages } from './handlers/failed-messages.js'
 export type { HandlerRegistration, MessageKind } from './handlers/handler.js'
@@ -32,7 +33,7 @@ export type {
   ProcessorStatus,
   SegmentStatus
 } from './processor/processor-status.js'
-export { isSameProcessor } from './processor/processor-status.js'
+export { isSameProcessor, processorKey } from './processor/processor-status.js'
 export type { LocalCallerQuery } from './query/local-caller-query.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
 export { QueryRouter } from './query/query-router.js'

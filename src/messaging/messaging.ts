@@ -11,6 +11,7 @@ import { ClusterActivity } from './activity/cluster-activity.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
 import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
+import { TimeSlicer } from './flow/time-slicer.js'
 import type { RouterOptions } from './handlers/router-state.js'
 import { drainNode } from './node-drain.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
@@ -49,6 +50,8 @@ export interface MessagingOptions {
   readonly peers: PeerOptions
   /** Length of the sliding window for latency percentiles and maxima. */
   readonly metricsWindowMs: number
+  /** Maximum length of each list of a context; see `EntryQuota`. */
+  readonly entriesPerContextMax: number
   /** Age at which an event processor report is discarded. */
   readonly processorInfoTimeoutMs: number
 }
@@ -71,7 +74,8 @@ export class Messaging {
   readonly served: ServedContexts
   readonly admission: ShutdownGate
   readonly clients: ClientRegistry
-  readonly topology = new TopologyPublisher()
+  readonly slicer: TimeSlicer
+  readonly topology: TopologyPublisher
   readonly commands: CommandRouter
   readonly queries: QueryRouter
   readonly instructions: InstructionTracker
@@ -95,8 +99,10 @@ export class Messaging {
     this.node = node
     this.served = new ServedContexts(node.name)
     this.admission = new ShutdownGate(this.served)
-    this.clients = new ClientRegistry(randomId, clock)
-    const { served, admission, clients, topology } = this
+    this.clients = new ClientRegistry(randomId, clock, options.entriesPerContextMax)
+    this.slicer = new TimeSlicer(clock)
+    this.topology = new TopologyPublisher(clock, this.slicer)
+    const { served, admission, clients, topology, slicer } = this
     const routerDeps = { clock, log, randomId, clients, handlers: topology, admission, memory }
     this.commands = new CommandRouter(options.commands, routerDeps)
     this.queries = new QueryRouter(options.queries, routerDeps)
@@ -104,7 +110,7 @@ export class Messaging {
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
     this.instructions = new InstructionTracker(options.instructions, clock, randomId)
-    const processors = new ProcessorReports(clock, options.processorInfoTimeoutMs)
+    const processors = new ProcessorReports(clock, options.processorInfoTimeoutMs, clients.quota)
     this.platform = new Platform(options.heartbeat, {
       clock,
       clients,
@@ -119,11 +125,11 @@ export class Messaging {
     })
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
     const { commands, queries, platform } = this
-    const components = { served, admission, clients, commands, queries, platform, clock }
+    const components = { served, admission, clients, commands, queries, platform, clock, slicer }
     const { calls } = deps
     if (calls !== undefined)
       this.peers = new PeerMessaging(options.peers, { ...components, calls, processors, instructMs })
-    this.processors = new EventProcessors(processors, platform, this.peers?.clients)
+    this.processors = new EventProcessors(processors, platform, slicer, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, deps)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...components, node: node.name, loads: this.peers?.loads })

@@ -61,7 +61,7 @@ export class FakeStream implements OutboundStream {
   }
 }
 
-const { queries, peers } = messagingOptions(createSettings({}))
+const { queries, peers, entriesPerContextMax } = messagingOptions(createSettings({}))
 
 export const defaultOptions: MessagingOptions = {
   commands: {
@@ -83,6 +83,7 @@ export const defaultOptions: MessagingOptions = {
     checkInitialDelayMs: 10_000,
     timeoutMs: 5000
   },
+  entriesPerContextMax,
   metricsWindowMs: 900_000,
   processorInfoTimeoutMs: 30_000
 }

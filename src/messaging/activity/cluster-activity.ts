@@ -39,13 +39,13 @@ export class ClusterActivity {
   constructor(private readonly deps: ClusterActivityDeps) {}
 
   /** Collects one list from all nodes. If another node fails, the promise still resolves, and the result names that node as missing. */
-  list<List extends ActivityKind>(list: List): Promise<ClusterWideRows<ActivityRows[List]>> {
+  async list<List extends ActivityKind>(list: List): Promise<ClusterWideRows<ActivityRows[List]>> {
     const { deps } = this
     const { peers } = deps
     return this.gather({
       method: listRpc<ActivityRows[List]>(list),
       request: {},
-      own: ACTIVITY_READERS[list](deps),
+      own: await deps.slicer.call(() => ACTIVITY_READERS[list](deps)),
       ofOlder: async node =>
         (peers &&
           LEGACY_ACTIVITY_READERS[list]?.(
@@ -73,8 +73,10 @@ export class ClusterActivity {
     } = (await peers?.rpc.broadcast(otherNodes, method, request, RESPONSE_TIMEOUT_MS)) ?? {}
     const byNode = new Map<string, readonly Row[]>([[node, own], ...responses])
     await Promise.all(older.map(async name => byNode.set(name, (await ofOlder?.(name)) ?? [])))
+    const merge = () =>
+      [...byNode.keys()].sort().flatMap(node => byNode.get(node)!.map(row => ({ ...row, node })))
     return {
-      rows: [...byNode.keys()].sort().flatMap(node => byNode.get(node)!.map(row => ({ ...row, node }))),
+      rows: await this.deps.slicer.call(merge),
       silent: [...disconnectedNodes, ...failed.filter(name => !older.includes(name))].sort(),
       older: older.toSorted()
     }
@@ -84,7 +86,7 @@ export class ClusterActivity {
 /** Returns the rpc methods through which other nodes request this node's lists; see `ClusterActivity`. */
 export function activityMethods(sources: ActivitySources): UnaryMethod[] {
   return Object.entries(ACTIVITY_READERS).map(([list, read]) =>
-    rpcHandler(listRpc(list), () => read(sources))
+    rpcHandler(listRpc(list), () => sources.slicer.call(() => read(sources)))
   )
 }
 

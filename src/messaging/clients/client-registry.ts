@@ -1,4 +1,7 @@
 import type { Clock } from '../../kernel/index.js'
+import { ServerError } from '../../wire/index.js'
+import { checkName } from '../client-text.js'
+import { EntryQuota, entriesOf } from './entry-quota.js'
 
 /** What a client reports about itself when it registers on its platform stream. */
 export interface ClientDescription {
@@ -24,16 +27,21 @@ export interface ClientListener {
 
 /** How long a client counts as moving after it is asked to reconnect. The Java connector takes up to five seconds to disconnect. */
 const MOVE_TIMEOUT_MS = 10_000
+const TAGS_MAX = 100
+const TAG_CHARACTERS_MAX = 4096
 const NO_TAGS: ReadonlyMap<string, string> = new Map()
 const NO_CLIENTS: ReadonlySet<ConnectedClient> = new Set()
 
 /** Tracks the clients connected to this node. If one client id has several open streams, the tags of its newest stream apply. */
 export class ClientRegistry {
   readonly stats = { connects: 0, disconnects: 0, connectedMs: 0, longestMs: 0 }
+  readonly quota: EntryQuota
   /** Maps each client to the monotonic time at which it connected. */
   readonly #clients = new Map<ConnectedClient, number>()
   /** Clients by context and client id, each set in connection order. */
   readonly #byContext = new Map<string, Map<string, Set<ConnectedClient>>>()
+  /** The last member of each set in `#byContext`. */
+  readonly #newest = new WeakMap<ReadonlySet<ConnectedClient>, ConnectedClient>()
   /** For each context, the number of tagged local clients plus the number of tagged remote handlers. */
   readonly #tagged = new Map<string, number>()
   /** Maps the id of each moving client to the monotonic time of the reconnect request. */
@@ -42,8 +50,11 @@ export class ClientRegistry {
 
   constructor(
     private readonly randomId: () => string,
-    private readonly clock: Clock
-  ) {}
+    private readonly clock: Clock,
+    entriesMax = Number.POSITIVE_INFINITY
+  ) {
+    this.quota = new EntryQuota(entriesMax)
+  }
 
   get size(): number {
     return this.#clients.size
@@ -57,7 +68,10 @@ export class ClientRegistry {
     this.#listeners.delete(listener)
   }
 
+  /** Registers a client. Throws AXONIQ-2001 if its names or tags are too long, and AXONIQ-1900 if the context has too many clients. */
   connect(context: string, description: ClientDescription): ConnectedClient {
+    checkDescription(description)
+    this.quota.change(context, 'clients', entriesOfClient(description))
     const client: ConnectedClient = {
       clientId: description.clientId,
       componentName: description.componentName,
@@ -69,7 +83,7 @@ export class ClientRegistry {
     this.stats.connects++
     this.#clients.set(client, this.clock.monotonicMs())
     this.countTags(client, 1)
-    this.#streamsOf(client).add(client)
+    this.#newest.set(this.#streamsOf(client).add(client), client)
     for (const listener of this.#listeners) listener.clientConnected?.(client)
     return client
   }
@@ -78,6 +92,7 @@ export class ClientRegistry {
     const connectedAtMs = this.#clients.get(client)
     if (connectedAtMs === undefined) return
     this.#clients.delete(client)
+    this.quota.change(client.context, 'clients', -entriesOfClient(client))
     this.#countDisconnect(this.clock.monotonicMs() - connectedAtMs)
     this.countTags(client, -1)
     this.#removeFromIndex(client)
@@ -96,9 +111,7 @@ export class ClientRegistry {
 
   /** Returns the tags of a client's newest stream, or an empty map if the client has not registered. */
   tagsOf(context: string, clientId: string): ReadonlyMap<string, string> {
-    let tags = NO_TAGS
-    for (const client of this.streams(context, clientId)) tags = client.tags
-    return tags
+    return this.#newest.get(this.streams(context, clientId))?.tags ?? NO_TAGS
   }
 
   /** Returns whether any client of the context has tags. If none does, routing can skip tag matching. */
@@ -149,8 +162,24 @@ export class ClientRegistry {
     const streams = clients?.get(client.clientId)
     streams?.delete(client)
     if (streams?.size === 0) clients?.delete(client.clientId)
+    else if (streams !== undefined && this.#newest.get(streams) === client)
+      this.#newest.set(streams, [...streams].at(-1)!)
     if (clients?.size === 0) this.#byContext.delete(client.context)
   }
+}
+
+function checkDescription({ clientId, componentName, version, tags }: ClientDescription): void {
+  checkName('client id', clientId)
+  checkName('component name', componentName)
+  checkName('client version', version)
+  if (tags.size <= TAGS_MAX && [...tags].flat().join('').length <= TAG_CHARACTERS_MAX) return
+  const message = `A client may have at most ${TAGS_MAX} tags, with ${TAG_CHARACTERS_MAX} characters in total. Remove tags from ${clientId}.`
+  throw new ServerError('AXONIQ-2001', message)
+}
+
+/** A client appears in two lists of the dashboard. Its tags are an object in each, which costs more than their text. */
+function entriesOfClient({ clientId, componentName, version, tags }: ClientDescription): number {
+  return 1 + entriesOf(clientId, componentName, version, ...[...tags].flat()) + Math.floor(tags.size / 4)
 }
 
 /** Returns the server's id for a client stream. The client id is not enough, because a client's old and new streams share that id. */

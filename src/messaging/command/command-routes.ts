@@ -1,6 +1,6 @@
 import { type ScannedCommand, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import { HashRing } from '../routing/consistent-hash.js'
+import { HashRing, VirtualNodeCache } from '../routing/consistent-hash.js'
 import { selectBestTagMatches } from '../routing/tag-preference.js'
 import type { CommandHandler } from './pending-command.js'
 
@@ -13,6 +13,7 @@ interface Route {
 /** The command routing table of one context. Selects a handler by tags, then by consistent hashing of the routing key. */
 export class CommandRoutes {
   readonly #routes = new Map<string, Route>()
+  readonly #virtualNodes = new VirtualNodeCache()
   /** Local handlers of a stopping node, by command name. They receive only the commands needed to finish the work in progress. */
   readonly #retired = new Map<string, CommandHandler>()
 
@@ -24,7 +25,7 @@ export class CommandRoutes {
   add(command: string, handler: CommandHandler, loadFactor: number): void {
     // Reactivate a retired handler that registers again. A handler must not be in both maps, because `remove` deletes from only one map.
     if (this.#retired.get(command) === handler) this.#retired.delete(command)
-    const route = this.#routes.get(command) ?? { ring: new HashRing(), handlers: [] }
+    const route = this.#routes.get(command) ?? { ring: new HashRing(this.#virtualNodes), handlers: [] }
     this.#routes.set(command, route)
     const isNew = !route.ring.has(handler)
     route.ring.set(handler, handler.streamId, loadFactor)

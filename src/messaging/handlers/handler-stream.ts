@@ -1,15 +1,21 @@
 import { ServerError } from '../../wire/index.js'
-import { peekName } from '../client-text.js'
+import { checkName, NAME_CHARACTERS_MAX, peekName, truncate } from '../client-text.js'
 import { type ClientRegistry, clientStreamId } from '../clients/client-registry.js'
+import { entriesOf } from '../clients/entry-quota.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { invalidResponseFailure, type MessageFailure } from './error-response.js'
-import { Handler, type HandlerOwner, type RegistrationRequest } from './handler.js'
+import { Handler, type HandlerOwner, RESULT_NAMES_MAX, type RegistrationRequest } from './handler.js'
 
 /** Field number of `request_identifier` in `CommandResponse` and `QueryResponse`. */
 const REQUEST_IDENTIFIER_FIELD = 7
 
 /** Maximum number of command or query names that one stream may register. */
 export const REGISTRATIONS_MAX = 10_000
+
+/** Maximum number of streams of one kind with the same client id. All are advertised again whenever that client connects. */
+const STREAMS_PER_CLIENT_MAX = 1000
+/** A stream counts as this many registrations, because routing a message considers each stream, with its tags and virtual nodes. */
+const STREAM_ENTRIES = 5
 
 /** A registration request as a client sends it. */
 export interface ClientRegistrationRequest extends RegistrationRequest {
@@ -19,6 +25,7 @@ export interface ClientRegistrationRequest extends RegistrationRequest {
 
 /** The routing state of one context, as seen by its local handlers. */
 export interface StreamOwner<S> extends HandlerOwner<S> {
+  readonly streams: Iterable<Pick<Handler, 'clientId' | 'streamId'>>
   readonly shared: { readonly clients: ClientRegistry; randomId(): string }
   /** Processes a `CommandResponse` or a `QueryResponse`. */
   responded(stream: S, response: Buffer): void
@@ -38,6 +45,10 @@ export abstract class HandlerStream extends Handler {
   protected abstract override readonly owner: StreamOwner<this>
   #componentName: string | undefined
   #isClosed = false
+  /** What each registered name counts as in the `EntryQuota`, and its result names. */
+  readonly #listed = new Map<string, { entries: number; resultNames: string[] }>()
+  /** What the stream itself counts as. */
+  #ownEntries = 0
 
   constructor(protected readonly out: OutboundStream) {
     super()
@@ -59,16 +70,35 @@ export abstract class HandlerStream extends Handler {
     return this.#isClosed
   }
 
-  /** Registers the stream for a command or query name. Throws AXONIQ-1900 if it already has `REGISTRATIONS_MAX` other names. */
+  /** Registers the stream for a command or query name. Throws AXONIQ-2001 for a name that is too long, and AXONIQ-1900 at a limit. */
   subscribe(request: ClientRegistrationRequest): void {
     if (this.#isClosed) return
+    checkName(`${this.kind} name`, request.name)
+    checkName('component name', request.componentName)
     this.#identify(request.clientId)
     this.#componentName ??= request.componentName
     if (this.byName.size >= REGISTRATIONS_MAX && !this.handles(request.name)) {
       const message = `Cannot register ${request.name}: ${this.clientId} has reached the limit of ${REGISTRATIONS_MAX} ${this.kind} names on one stream.`
       throw new ServerError('AXONIQ-1900', message)
     }
-    this.register(request)
+    // Result names are only displayed, and those of nested generic types can be long.
+    const resultName = truncate(request.resultName ?? '', NAME_CHARACTERS_MAX)
+    const listed = this.#listed.get(request.name) ?? { entries: 0, resultNames: [] }
+    if (!listed.resultNames.includes(resultName) && listed.resultNames.length < RESULT_NAMES_MAX) {
+      const entries = entriesOf(request.name, resultName, this.clientId, this.componentName)
+      this.#changeEntries(entries)
+      this.#listed.set(request.name, {
+        entries: listed.entries + entries,
+        resultNames: listed.resultNames.concat(resultName)
+      })
+    }
+    this.register({ ...request, resultName })
+  }
+
+  override unsubscribe(name: string): void {
+    this.#changeEntries(-(this.#listed.get(name)?.entries ?? 0))
+    this.#listed.delete(name)
+    super.unsubscribe(name)
   }
 
   addPermits(clientId: string, permits: number): void {
@@ -100,6 +130,7 @@ export abstract class HandlerStream extends Handler {
     if (this.#isClosed) return
     this.#isClosed = true
     this.unsubscribeAll()
+    this.#changeEntries(-this.#ownEntries)
     this.owner.streamClosed(this, reason)
   }
 
@@ -116,9 +147,24 @@ export abstract class HandlerStream extends Handler {
     this.sentSinceResponse = 0
   }
 
+  #changeEntries(entries: number): void {
+    this.owner.shared.clients.quota.change(this.context, 'handler registrations', entries)
+  }
+
   /** Sets the client id. The stream keeps the first id that it receives and ignores later ids. */
   #identify(clientId: string): void {
     if (this.streamId !== '') return
+    checkName('client id', clientId)
+    if (
+      [...this.owner.streams].filter(other => other.streamId !== '' && other.clientId === clientId).length >=
+      STREAMS_PER_CLIENT_MAX
+    ) {
+      const message = `The client id ${clientId} is already used by ${STREAMS_PER_CLIENT_MAX} ${this.kind} streams. Give each client its own id.`
+      throw new ServerError('AXONIQ-1900', message)
+    }
+    const entries = STREAM_ENTRIES - 1 + entriesOf(clientId)
+    this.#changeEntries(entries)
+    this.#ownEntries = entries
     this.clientId = clientId
     this.streamId = clientStreamId(clientId, this.owner.shared.randomId())
   }

@@ -3,6 +3,9 @@ import type { PermitQueue } from '../flow/permit-queue.js'
 
 const DEFAULT_LOAD_FACTOR = 100
 
+/** Maximum number of result names that are stored for one query of one handler. */
+export const RESULT_NAMES_MAX = 100
+
 export type MessageKind = 'command' | 'query'
 
 /** A client's request to handle a named command or query. It is sent to other nodes as JSON, so its members must not be renamed. */

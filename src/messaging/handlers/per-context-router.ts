@@ -61,7 +61,8 @@ export abstract class PerContextRouter<
   }
 
   *registrations(): Iterable<HandlerRegistration> {
-    for (const { registrations } of [...this.streams, ...this.remote]) yield* registrations
+    for (const handlers of [this.streams, this.remote])
+      for (const { registrations } of handlers) yield* registrations
   }
 
   subscribed(handler: H, registration: HandlerRegistration): void {

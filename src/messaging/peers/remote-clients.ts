@@ -33,7 +33,7 @@ interface ReconnectRequest {
   readonly context?: string | undefined
 }
 
-export interface RemoteClientsDeps extends Pick<MessagingComponents, 'served' | 'platform'> {
+export interface RemoteClientsDeps extends Pick<MessagingComponents, 'served' | 'platform' | 'slicer'> {
   readonly rpc: RpcClient
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */
@@ -78,9 +78,9 @@ export class RemoteClients implements RemoteProcessors {
 
   /** Returns the rpc methods through which other nodes collect reports from this node's clients and send instructions to them. */
   methods(): readonly UnaryMethod[] {
-    const { platform, processors } = this.deps
+    const { platform, processors, slicer } = this.deps
     return [
-      rpcHandler(ClientsRpc.processors, () => [...processors.all()].map(toReportJson)),
+      rpcHandler(ClientsRpc.processors, () => slicer.call(() => [...processors.all()].map(toReportJson))),
       rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>
         platform.requestReconnect(clientId, reason, context)
       ),
@@ -89,10 +89,11 @@ export class RemoteClients implements RemoteProcessors {
   }
 }
 
+/** Omits the client's tags. No node needs them, and they would be repeated for each event processor. */
 function toReportJson({ client, info }: ProcessorReport): ReportJson {
-  const { clientId, componentName, version, context, streamId, tags } = client
+  const { clientId, componentName, version, context, streamId } = client
   return {
-    client: { clientId, componentName, version, context, streamId, tags: Object.fromEntries(tags) },
+    client: { clientId, componentName, version, context, streamId, tags: {} },
     info
   }
 }

@@ -3,7 +3,7 @@ import type { InstructionAck, InstructionResult } from '../../wire/generated/com
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { ClientDescription, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { ProcessorReports } from '../processor/processor-reports.js'
+import type { ChargeMemory, ProcessorReports } from '../processor/processor-reports.js'
 import type { InstructionTracker } from './instruction-tracker.js'
 import type { TopologyPublisher } from './topology-publisher.js'
 
@@ -58,8 +58,9 @@ export class ClientSession {
     this.#client = this.deps.clients.connect(this.context, description)
   }
 
-  processorInfo(info: EventProcessorInfo): void {
-    if (this.#client !== undefined) this.deps.processors.put(this.#client, info)
+  /** Stores a report; see `ProcessorReports.put`. */
+  processorInfo(info: EventProcessorInfo, charge: ChargeMemory = () => {}): void {
+    if (this.#client !== undefined && !this.#isClosed) this.deps.processors.put(this.#client, info, charge)
   }
 
   heartbeat(): void {
@@ -75,7 +76,7 @@ export class ClientSession {
   }
 
   subscribeTopology(): void {
-    if (this.#client !== undefined) this.deps.topology.subscribe(this)
+    if (this.#client !== undefined && !this.#isClosed) this.deps.topology.subscribe(this)
   }
 
   unsubscribeTopology(): void {

@@ -2,7 +2,10 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
 import { PlatformOutboundInstruction } from '../../wire/generated/control.js'
 import { encodeMessage, isErrorCode, ServerError } from '../../wire/index.js'
+import { truncate } from '../client-text.js'
 import { supportsInstructionResults } from './client-version.js'
+
+const ERROR_CHARACTERS_MAX = 1000
 
 /** The content of an instruction to a client: one member of the `oneof` in `PlatformOutboundInstruction`. */
 export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
@@ -141,5 +144,8 @@ export class InstructionTracker {
 function toServerError({ clientId }: InstructionTarget, error: InstructionAck['error']): ServerError {
   const { errorCode = '', message = '' } = error ?? {}
   const code = isErrorCode(errorCode) ? errorCode : 'AXONIQ-1004'
-  return new ServerError(code, `${clientId} failed to execute the instruction: ${message || errorCode}`)
+  return new ServerError(
+    code,
+    `${clientId} failed to execute the instruction: ${truncate(message || errorCode, ERROR_CHARACTERS_MAX)}`
+  )
 }

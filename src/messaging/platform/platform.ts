@@ -54,8 +54,9 @@ export class Platform {
 
   /** Sends an instruction on each stream and waits for all responses. Rejects with AXONIQ-6001 if one of the streams has closed. */
   instruct(streamIds: readonly string[], request: InstructionRequest): Promise<InstructionOutcome> {
+    const wanted = new Set(streamIds)
     const targets = [...this.#sessions].filter(
-      ({ client }) => client !== undefined && streamIds.includes(client.streamId)
+      ({ client }) => client !== undefined && wanted.has(client.streamId)
     )
     if (targets.length < streamIds.length) {
       const message = `A client disconnected before it received the instruction ${request.$case}. Retry when the client has reconnected.`

@@ -1,4 +1,6 @@
+import type { Clock } from '../../kernel/index.js'
 import { UpdateType } from '../../wire/generated/control.js'
+import type { TimeSlicer } from '../flow/time-slicer.js'
 import type { HandlerDirectory, HandlerRegistration, RegistrationListener } from '../handlers/handler.js'
 import { encodeInstruction } from './instruction-tracker.js'
 
@@ -12,39 +14,81 @@ export interface TopologySubscriber {
   write(message: Buffer): boolean
 }
 
+/** Maximum number of changes written to all subscribers in one turn of the event loop. */
+const CHANGES_PER_TURN_MAX = 10_000
+/** Number of messages of a full list that one task writes. */
+const LIST_STEP = 1000
+const OUTDATED = -1
+
+/** The subscribers of one context. */
+interface Audience {
+  /** Counts the changes. */
+  version: number
+  subscribers: number
+  /** The subscribers that are up to date and can take the next change. */
+  readonly live: Set<Subscription>
+}
+
+interface Subscription {
+  readonly subscriber: TopologySubscriber
+  readonly audience: Audience
+  /** While not live: the version that the subscriber will have once it has received the rest of `list`. */
+  version: number
+  list: Iterator<Buffer> | undefined
+  hasBackpressure: boolean
+}
+
 /**
- * Publishes the handler topology to subscribers: first a full list, then every change in order. Changes are not buffered for a slow
- * subscriber. Instead, the subscriber receives a new full list when its transport has drained.
+ * Publishes the handler topology to subscribers: first a full list, then every change in order. Changes are never buffered. A subscriber
+ * that misses one, because of backpressure or because a burst of changes meets many subscribers, receives a new full list instead.
  */
 export class TopologyPublisher implements RegistrationListener {
   readonly #directories: HandlerDirectory[] = []
-  /** Maps each subscriber to whether its transport has signalled backpressure. */
-  readonly #subscribers = new Map<TopologySubscriber, boolean>()
-  /** Subscribers that missed a change because of backpressure. */
-  readonly #outdated = new Set<TopologySubscriber>()
+  readonly #audiences = new Map<string, Audience>()
+  readonly #subscriptions = new Map<TopologySubscriber, Subscription>()
+  #changesInTurn = 0
+
+  constructor(
+    private readonly clock: Pick<Clock, 'defer'>,
+    private readonly slicer: TimeSlicer
+  ) {}
 
   addDirectory(directory: HandlerDirectory): void {
     this.#directories.push(directory)
   }
 
   get subscribers(): number {
-    return this.#subscribers.size
+    return this.#subscriptions.size
   }
 
   subscribe(subscriber: TopologySubscriber): void {
-    if (!this.#subscribers.has(subscriber)) this.#sendFullList(subscriber)
+    if (this.#subscriptions.has(subscriber)) return
+    const audience = this.#audiences.get(subscriber.context) ?? {
+      version: 0,
+      subscribers: 0,
+      live: new Set()
+    }
+    this.#audiences.set(subscriber.context, audience)
+    audience.subscribers++
+    const subscription = { subscriber, audience, version: OUTDATED, list: undefined, hasBackpressure: false }
+    this.#subscriptions.set(subscriber, subscription)
+    this.#catchUp(subscription)
   }
 
   unsubscribe(subscriber: TopologySubscriber): void {
-    this.#subscribers.delete(subscriber)
-    this.#outdated.delete(subscriber)
+    const subscription = this.#subscriptions.get(subscriber)
+    if (subscription === undefined) return
+    this.#subscriptions.delete(subscriber)
+    subscription.audience.live.delete(subscription)
+    if (--subscription.audience.subscribers === 0) this.#audiences.delete(subscriber.context)
   }
 
   /** Resumes publishing after the subscriber's transport has drained. */
   resume(subscriber: TopologySubscriber): void {
-    if (!this.#subscribers.has(subscriber)) return
-    this.#subscribers.set(subscriber, false)
-    if (this.#outdated.delete(subscriber)) this.#sendFullList(subscriber)
+    const subscription = this.#subscriptions.get(subscriber)
+    if (!subscription?.hasBackpressure) return
+    subscription.hasBackpressure = false
+    this.slicer.run(subscriber.context, () => this.#catchUp(subscription))
   }
 
   handlerAdded(registration: HandlerRegistration): void {
@@ -56,27 +100,61 @@ export class TopologyPublisher implements RegistrationListener {
   }
 
   #publishChange(registration: HandlerRegistration, type: UpdateType): void {
-    if (this.#subscribers.size === 0) return
+    const audience = this.#audiences.get(registration.context)
+    if (audience === undefined) return
+    audience.version++
     let message: Buffer | undefined
-    for (const [subscriber, hasBackpressure] of this.#subscribers) {
-      if (subscriber.context !== registration.context) continue
-      if (hasBackpressure) {
-        this.#outdated.add(subscriber)
+    for (const subscription of audience.live) {
+      if (this.#changesInTurn++ === 0) this.clock.defer(() => this.#startTurn())
+      if (this.#changesInTurn > CHANGES_PER_TURN_MAX) {
+        audience.live.delete(subscription)
+        subscription.version = OUTDATED
+        this.#catchUpLater(subscription)
         continue
       }
       message ??= change(registration, type)
-      if (!subscriber.write(message)) this.#subscribers.set(subscriber, true)
+      if (subscription.subscriber.write(message)) continue
+      audience.live.delete(subscription)
+      subscription.version = audience.version
+      subscription.hasBackpressure = true
     }
   }
 
-  #sendFullList(subscriber: TopologySubscriber): void {
-    let hasBackpressure = !subscriber.write(resetAll(subscriber.context))
-    for (const directory of this.#directories) {
-      for (const registration of directory.registrations(subscriber.context)) {
-        if (!subscriber.write(change(registration, ADDED[registration.kind]))) hasBackpressure = true
+  #startTurn(): void {
+    this.#changesInTurn = 0
+  }
+
+  /** Sends the next part of a full list. The subscriber becomes live once it has received a list during which nothing changed. */
+  #catchUp(subscription: Subscription): void {
+    const { subscriber, audience } = subscription
+    if (this.#subscriptions.get(subscriber) !== subscription) return
+    for (let step = 0; step < LIST_STEP; step++) {
+      const next = subscription.list?.next()
+      if (next !== undefined && !next.done) {
+        subscription.hasBackpressure = !subscriber.write(next.value)
+        if (subscription.hasBackpressure) return
+      } else if (subscription.version === audience.version) {
+        subscription.list = undefined
+        audience.live.add(subscription)
+        return
+      } else {
+        subscription.version = audience.version
+        subscription.list = this.#fullList(subscriber.context)
       }
     }
-    this.#subscribers.set(subscriber, hasBackpressure)
+    this.#catchUpLater(subscription)
+  }
+
+  #catchUpLater(subscription: Subscription): void {
+    this.slicer.enqueue(subscription.subscriber.context, () => this.#catchUp(subscription))
+  }
+
+  *#fullList(context: string): Iterator<Buffer> {
+    yield resetAll(context)
+    for (const directory of this.#directories) {
+      for (const registration of directory.registrations(context))
+        yield change(registration, ADDED[registration.kind])
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 import { groupBy } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
+import type { TimeSlicer } from '../flow/time-slicer.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { Platform } from '../platform/platform.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
@@ -41,6 +42,7 @@ export class EventProcessors {
   constructor(
     private readonly infos: ProcessorReports,
     private readonly platform: Pick<Platform, 'instruct'>,
+    private readonly slicer: TimeSlicer,
     /** The event processors on other nodes, or undefined if this node has no peer transport. */
     private readonly others?: RemoteProcessors
   ) {}
@@ -53,7 +55,10 @@ export class EventProcessors {
   /** Like `list`, but also returns the names of the connected nodes that did not respond. */
   async gather(): Promise<{ statuses: ProcessorStatus[]; silent: readonly string[] }> {
     const { reports, silent } = (await this.others?.reports()) ?? { reports: [], silent: [] }
-    return { statuses: processorStatuses([...this.infos.all(), ...reports], silent), silent }
+    const statuses = await this.slicer.call(() =>
+      processorStatuses([...this.infos.all(), ...reports], silent)
+    )
+    return { statuses, silent }
   }
 
   /** Returns the event processors that a component runs. Each status lists all instances, including those in other components. */
@@ -119,9 +124,17 @@ export class EventProcessors {
   /** Rebalances the segments now, one move at a time. Does nothing unless the strategy is `threadNumber`. */
   async balance(processor: ProcessorIdentity, strategy: string): Promise<void> {
     if (strategy !== THREAD_NUMBER_STRATEGY) return
-    for (const { segmentId, targetClientId } of planSegmentMoves(await this.#get(processor))) {
-      await this.move(processor, segmentId, targetClientId)
-    }
+    await this.rebalance(await this.#get(processor))
+  }
+
+  /** Like `balance`, based on a current status. */
+  async rebalance(status: ProcessorStatus): Promise<void> {
+    const { context } = status
+    for (const { segmentId, targetClientId } of await this.slicer.call(
+      () => planSegmentMoves(status),
+      context
+    ))
+      await this.slicer.call(() => this.#release(status, segmentId, targetClientId), context)
   }
 
   async #instructAll(

@@ -1,8 +1,8 @@
 import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type EventProcessors, THREAD_NUMBER_STRATEGY } from './event-processors.js'
-import { processorOverview } from './processor-overview.js'
-import { isSameProcessor, type ProcessorIdentity, type ProcessorStatus } from './processor-status.js'
+import { processorWarnings } from './processor-overview.js'
+import { type ProcessorIdentity, type ProcessorStatus, processorKey } from './processor-status.js'
 import { planSegmentMoves } from './thread-number-balance.js'
 
 /** The set of event processors that are balanced automatically. It is stored in the cluster metadata. */
@@ -82,22 +82,21 @@ export class ProcessorBalancer {
     const statuses = assigned.length === 0 ? [] : await this.processors.list()
     const before = this.#imbalances
     this.#imbalances = new Map()
-    const due = statuses.filter(
-      status => assigned.some(one => isSameProcessor(one, status)) && this.#observe(status, before)
-    )
+    const keys = new Set(assigned.map(processorKey))
+    const due = statuses.filter(status => keys.has(processorKey(status)) && this.#observe(status, before))
     await Promise.all(due.map(status => this.#balance(status)))
   }
 
   /** Records the current imbalance of an event processor. Returns true if it should be rebalanced in this round. */
   #observe(status: ProcessorStatus, before: ReadonlyMap<string, Imbalance>): boolean {
-    const key = JSON.stringify([status.context, status.name, status.tokenStoreIdentifier])
+    const key = processorKey(status)
     const previous = before.get(key)
     // The reports are unreliable while segments are changing owners or a node is not responding.
-    if (processorOverview(status).warnings.length > 0) {
+    if (processorWarnings(status).length > 0) {
       if (previous !== undefined) this.#imbalances.set(key, previous)
       return false
     }
-    if (planSegmentMoves(status).length === 0) return false
+    if (planSegmentMoves(status, 1).length === 0) return false
     const shares = status.instances
       .map(({ client, segments }) => `${client.clientId} ${segments.length}`)
       .sort()
@@ -111,7 +110,7 @@ export class ProcessorBalancer {
     const fields = { context: status.context, processor: status.name }
     this.stats.attempts++
     try {
-      await this.processors.balance(status, THREAD_NUMBER_STRATEGY)
+      await this.processors.rebalance(status)
       this.deps.log.info(fields, 'asked clients to release segments to balance an event processor')
     } catch (error) {
       this.stats.failures++

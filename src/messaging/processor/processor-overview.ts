@@ -2,6 +2,8 @@ import { groupBy } from '../../kernel/index.js'
 import type { ProcessorStatus, SegmentStatus } from './processor-status.js'
 import type { ProcessorWarning } from './processor-warning.js'
 
+const CLAIMANTS_NAMED_MAX = 5
+
 /** An operator's view of a streaming event processor, including which operations are currently available. */
 export interface ProcessorOverview {
   /** The name, followed by `@` and the token store identifier if there is one. */
@@ -47,8 +49,16 @@ export function processorOverview(status: ProcessorStatus): ProcessorOverview {
 /** Returns one entry per claim, sorted by segment id. A segment that two clients have claimed appears twice. */
 export function claimedSegments({ instances }: ProcessorStatus): ClaimedSegment[] {
   return instances
-    .flatMap(({ client, segments }) => segments.map(segment => ({ ...segment, clientId: client.clientId })))
+    .flatMap(({ client, segments }) => segments.map(segment => claimOf(segment, client.clientId)))
     .sort((one, other) => one.segmentId - other.segmentId)
+}
+
+/** Lists the members, which is several times faster than spreading them. */
+function claimOf(
+  { segmentId, caughtUp, replaying, onePartOf, tokenPosition, errorState }: SegmentStatus,
+  clientId: string
+): ClaimedSegment {
+  return { segmentId, caughtUp, replaying, onePartOf, tokenPosition, errorState, clientId }
 }
 
 /** Returns a warning for unresponsive nodes, for segments with two owners, and for unclaimed segments. */
@@ -62,7 +72,9 @@ export function processorWarnings(status: ProcessorStatus): ProcessorWarning[] {
   for (const [segmentId, claims] of owners) {
     claimed += 1 / Math.max(1, claims[0]!.onePartOf)
     if (claims.length === 1) continue
-    const clients = claims.map(({ clientId }) => clientId).join(' and ')
+    const named = claims.slice(0, CLAIMANTS_NAMED_MAX).map(({ clientId }) => clientId)
+    if (claims.length > named.length) named.push(`${claims.length - named.length} more`)
+    const clients = named.join(' and ')
     warnings.push({ kind: 'claimedTwice', message: `Segment ${segmentId} is claimed by ${clients}` })
   }
   if (claimed !== 1) warnings.push({ kind: 'unclaimed', message: 'Not all segments are claimed' })

@@ -1,10 +1,17 @@
 import type { Clock } from '../../kernel/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
+import { ServerError } from '../../wire/index.js'
+import { checkName, truncate } from '../client-text.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
+import { type EntryQuota, entriesOf } from '../clients/entry-quota.js'
 
-interface Entry {
+interface StoredReport {
   readonly info: EventProcessorInfo
   readonly receivedAtMs: number
+  /** What the report counts as in the `EntryQuota`. */
+  readonly entries: number
+  readonly bytes: number
+  readonly charge: ChargeMemory
 }
 
 /** A client's latest report about one of its event processors. */
@@ -13,41 +20,88 @@ export interface ProcessorReport {
   readonly info: EventProcessorInfo
 }
 
+/** Charges memory to the client's call, or releases it if `bytes` is negative. */
+export type ChargeMemory = (bytes: number) => void
+
 const PROCESSORS_PER_CLIENT_MAX = 1000
+const ERROR_CHARACTERS_MAX = 1000
+/** The memory of a decoded report and of one of its segments, without the characters of their strings. */
+const REPORT_BYTES = 512
+const SEGMENT_BYTES = 128
+/** A report becomes a status, an overview and a row in each list, which costs about as much as listing this many segments. */
+const REPORT_ENTRIES = 5
 
 /** Stores the latest event processor reports of each client stream. A report is discarded when it times out or its stream closes. */
 export class ProcessorReports {
-  readonly #byClient = new Map<ConnectedClient, Map<string, Entry>>()
+  readonly #byClient = new Map<ConnectedClient, Map<string, StoredReport>>()
 
   constructor(
     private readonly clock: Clock,
-    private readonly timeoutMs: number
+    private readonly timeoutMs: number,
+    private readonly quota: EntryQuota
   ) {}
 
-  put(client: ConnectedClient, info: EventProcessorInfo): void {
-    const entries = this.#byClient.get(client) ?? new Map<string, Entry>()
-    this.#byClient.set(client, entries)
-    if (entries.size >= PROCESSORS_PER_CLIENT_MAX && !entries.has(info.processorName)) {
-      this.#removeExpired(entries)
-      if (entries.size >= PROCESSORS_PER_CLIENT_MAX) return
+  /** Stores a report, with its error texts truncated. Throws AXONIQ-2001 for a name that is too long, and AXONIQ-1900 at a limit. */
+  put(client: ConnectedClient, received: EventProcessorInfo, charge: ChargeMemory): void {
+    const reports = this.#byClient.get(client) ?? new Map<string, StoredReport>()
+    this.#byClient.set(client, reports)
+    const report = { ...prepare(client, received), receivedAtMs: this.clock.monotonicMs(), charge }
+    const name = received.processorName
+    if (!reports.has(name)) this.#removeExpired(client, reports)
+    const previous = reports.get(name)
+    if (previous === undefined && reports.size >= PROCESSORS_PER_CLIENT_MAX) {
+      const message = `Cannot track ${name}: ${client.clientId} has reached the limit of ${PROCESSORS_PER_CLIENT_MAX} event processors. Distribute them over several applications.`
+      throw new ServerError('AXONIQ-1900', message)
     }
-    entries.set(info.processorName, { info, receivedAtMs: this.clock.monotonicMs() })
+    this.quota.change(
+      client.context,
+      'event processors and segments',
+      report.entries - (previous?.entries ?? 0)
+    )
+    charge(report.bytes - (previous?.bytes ?? 0))
+    reports.set(name, report)
   }
 
   drop(client: ConnectedClient): void {
+    for (const report of this.#byClient.get(client)?.values() ?? []) this.#release(client, report)
     this.#byClient.delete(client)
   }
 
   /** Returns the current reports, ordered by when each client first reported. */
   *all(): Iterable<ProcessorReport> {
-    for (const [client, entries] of this.#byClient) {
-      this.#removeExpired(entries)
-      for (const { info } of entries.values()) yield { client, info }
+    for (const [client, reports] of this.#byClient) {
+      this.#removeExpired(client, reports)
+      for (const { info } of reports.values()) yield { client, info }
     }
   }
 
-  #removeExpired(entries: Map<string, Entry>): void {
-    const receivedBeforeMs = this.clock.monotonicMs() - this.timeoutMs
-    for (const [name, { receivedAtMs }] of entries) if (receivedAtMs < receivedBeforeMs) entries.delete(name)
+  #removeExpired(client: ConnectedClient, reports: Map<string, StoredReport>): void {
+    const cutoffMs = this.clock.monotonicMs() - this.timeoutMs
+    for (const [name, report] of reports) {
+      if (report.receivedAtMs >= cutoffMs) continue
+      reports.delete(name)
+      this.#release(client, report)
+    }
   }
+
+  #release({ context }: ConnectedClient, { entries, bytes, charge }: StoredReport): void {
+    this.quota.change(context, 'event processors and segments', -entries)
+    charge(-bytes)
+  }
+}
+
+/** Checks a report, truncates its error texts, and measures it. The lists repeat the client's id for each segment. */
+function prepare({ clientId, componentName, version }: ConnectedClient, info: EventProcessorInfo) {
+  const names = [info.processorName, info.tokenStoreIdentifier, info.mode, info.loadBalancingStrategyName]
+  for (const name of names) checkName('event processor name or setting', name)
+  const healthyEntries = entriesOf(clientId)
+  let entries = REPORT_ENTRIES - 1 + entriesOf(clientId, componentName, version, ...names)
+  let bytes = REPORT_BYTES + 2 * names.join('').length
+  const segmentStatus = info.segmentStatus.map(segment => {
+    const errorState = truncate(segment.errorState, ERROR_CHARACTERS_MAX)
+    entries += errorState === '' ? healthyEntries : entriesOf(clientId, errorState)
+    bytes += SEGMENT_BYTES + 2 * errorState.length
+    return errorState === segment.errorState ? segment : { ...segment, errorState }
+  })
+  return { info: { ...info, segmentStatus }, entries, bytes }
 }

@@ -45,6 +45,11 @@ export function isSameProcessor(one: ProcessorIdentity, other: ProcessorIdentity
   )
 }
 
+/** Returns a string that is equal for two identities exactly if `isSameProcessor` holds. */
+export function processorKey({ context, name, tokenStoreIdentifier }: ProcessorIdentity): string {
+  return JSON.stringify([context, name, tokenStoreIdentifier])
+}
+
 /** Combines client reports into one status per event processor. */
 export function processorStatuses(
   reports: Iterable<ProcessorReport>,

@@ -4,15 +4,23 @@ import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { PermitQueue } from '../flow/permit-queue.js'
 import { invalidResponseFailure, type MessageFailure } from '../handlers/error-response.js'
-import { HandlerStream, type StreamOwner } from '../handlers/handler-stream.js'
+import {
+  type ClientRegistrationRequest,
+  HandlerStream,
+  type StreamOwner
+} from '../handlers/handler-stream.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryOptions } from './query-router-state.js'
 
 /** Field number of `SubscriptionQueryResponse.subscription_identifier` in query.proto. */
 const SUBSCRIPTION_IDENTIFIER_FIELD = 2
 
+/** Maximum number of components that handle one query. Each receives its own copy of every request. */
+const COMPONENTS_PER_QUERY_MAX = 1000
+
 /** The query state of one context, as seen by its local handlers. */
 export interface QueryStreamOwner extends StreamOwner<QueryHandlerStream> {
+  readonly routes: { registrations(query: string): Iterable<{ readonly stream: QueryHandler }> }
   readonly active: { complete(handler: QueryHandler, requestId: string): void }
   readonly subscriptions: {
     respond(handler: QueryHandler, response: Buffer): void
@@ -39,6 +47,18 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
       isObsolete: instruction => instruction.isObsolete(),
       send: instruction => this.#deliver(instruction)
     })
+  }
+
+  override subscribe(request: ClientRegistrationRequest): void {
+    const others = new Set(
+      Array.from(this.owner.routes.registrations(request.name), ({ stream }) => stream.componentName)
+    )
+    others.delete(this.componentName || request.componentName)
+    if (others.size >= COMPONENTS_PER_QUERY_MAX) {
+      const message = `Cannot register ${request.name}: ${COMPONENTS_PER_QUERY_MAX} components already handle it. Give all instances of an application the same component name.`
+      throw new ServerError('AXONIQ-1900', message)
+    }
+    super.subscribe(request)
   }
 
   /** Records that the handler has sent all its responses to a query. */

@@ -1,6 +1,6 @@
+import { RESULT_NAMES_MAX } from '../handlers/handler.js'
 import type { QueryHandler } from './query-handler.js'
 
-const RESULT_NAMES_MAX = 100
 /** Weight of the latest sample in the exponential moving average. */
 const WEIGHT = 0.1
 

@@ -1,4 +1,4 @@
-import { scanRequestMetaData } from '../../wire/index.js'
+import { type MetaDataText, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { selectBestTagMatches } from '../routing/tag-preference.js'
 import type { HandlerSelector } from './handler-selector.js'
@@ -76,8 +76,10 @@ export class QueryRoutes {
     const selected: QueryRegistration[] = []
     const components = this.#queries.get(query)
     if (components === undefined) return selected
+    let scanned: MetaDataText | undefined
+    const metaData = () => (scanned ??= scanRequestMetaData(request))
     for (const { registrations, selector } of components.values()) {
-      const preferred = registrations.length === 1 ? registrations : this.#preferred(registrations, request)
+      const preferred = registrations.length === 1 ? registrations : this.#preferred(registrations, metaData)
       const registration = preferred.length === 1 ? preferred[0] : selector.next(preferred)
       if (registration !== undefined) selected.push(registration)
     }
@@ -93,9 +95,12 @@ export class QueryRoutes {
     }
   }
 
-  #preferred(registrations: readonly QueryRegistration[], request: Buffer): readonly QueryRegistration[] {
+  #preferred(
+    registrations: readonly QueryRegistration[],
+    metaData: () => MetaDataText
+  ): readonly QueryRegistration[] {
     const preferred = this.clients.hasTags(this.context)
-      ? selectBestTagMatches(registrations, scanRequestMetaData(request), ({ stream }) => stream.tags)
+      ? selectBestTagMatches(registrations, metaData(), ({ stream }) => stream.tags)
       : registrations
     const isRemote = ({ stream }: QueryRegistration) => stream.node !== undefined
     if (!preferred.some(isRemote) || preferred.every(isRemote)) return preferred

@@ -1,32 +1,58 @@
 import { hash } from 'node:crypto'
 
-interface VirtualNode<M> {
-  readonly hash: string
-  readonly member: M
+/** Larger weights count as this one. */
+export const WEIGHT_MAX = 10_000
+/** If a weight on a ring exceeds this many virtual nodes, all its weights are scaled down. That bounds the cost of hashing a member. */
+const VIRTUAL_NODES_MAX = 1000
+/** The number of virtual nodes that is computed for a member unless it needs more. It covers the default load factor. */
+const VIRTUAL_NODES_USUAL = 100
+/** A position on the ring is the first 40 bits of an MD5 hash. */
+const POSITIONS = 2 ** 40
+/** A virtual node is stored as one double: its position times this factor, plus its number. */
+const NUMBERS = 1024
+
+/** The virtual nodes of one member id, in ring order. */
+interface VirtualNodes {
+  sorted: Float64Array
+  rings: number
 }
 
-interface Membership {
-  readonly id: string
-  readonly virtualNodes: number
-}
+/** Shares the virtual nodes of each member between rings, because a client registers hundreds of names with the same id. */
+export class VirtualNodeCache {
+  readonly #byId = new Map<string, VirtualNodes>()
 
-/**
- * Maximum number of virtual nodes per member. The limit bounds memory, because clients may choose any load factor. More virtual nodes would
- * not noticeably improve the weighting.
- */
-export const VIRTUAL_NODES_MAX = 10_000
+  acquire(id: string, weight: number): VirtualNodes {
+    const nodes = this.#byId.get(id) ?? { sorted: new Float64Array(), rings: 0 }
+    this.#byId.set(id, nodes)
+    nodes.rings++
+    const length = weight > VIRTUAL_NODES_USUAL ? VIRTUAL_NODES_MAX : VIRTUAL_NODES_USUAL
+    if (nodes.sorted.length < length)
+      nodes.sorted = Float64Array.from(
+        { length },
+        (_, number) => positionOf(`${id} #${number}`) * NUMBERS + number
+      ).sort()
+    return nodes
+  }
+
+  release(id: string): void {
+    if (--this.#byId.get(id)!.rings === 0) this.#byId.delete(id)
+  }
+}
 
 /**
  * A consistent hash ring: a key belongs to the first virtual node at or after the key's hash. A member with weight n has n virtual nodes,
- * at the hashes of `<id> #0`, `<id> #1` and so on. The ring is rebuilt lazily by the next `find`, because clients register hundreds of
- * names at once.
+ * at the hashes of `<id> #0`, `<id> #1` and so on. The merged ring is never built, because its size would be the product of names, members
+ * and weights. Instead, `find` searches the virtual nodes of each member.
  */
 export class HashRing<M> {
-  readonly #members = new Map<M, Membership>()
-  /** Sorted by hash. */
-  #ring: VirtualNode<M>[] = []
-  readonly #added = new Set<M>()
-  readonly #removed = new Set<M>()
+  readonly #members = new Map<
+    M,
+    { readonly member: M; readonly id: string; readonly weight: number; readonly nodes: VirtualNodes }
+  >()
+  /** The virtual nodes per unit of weight, or undefined if the members have changed. */
+  #scale: number | undefined
+
+  constructor(private readonly cache = new VirtualNodeCache()) {}
 
   has(member: M): boolean {
     return this.#members.has(member)
@@ -34,72 +60,58 @@ export class HashRing<M> {
 
   /** Adds a member or changes its weight. A member with a weight of 0 or less owns no keys. */
   set(member: M, id: string, weight: number): void {
-    const virtualNodes = Math.max(0, Math.min(weight, VIRTUAL_NODES_MAX))
-    if (this.#members.get(member)?.virtualNodes === virtualNodes) return
+    const nodes = this.cache.acquire(id, weight)
     this.delete(member)
-    this.#members.set(member, { id, virtualNodes })
-    this.#added.add(member)
+    this.#members.set(member, { member, id, weight: Math.min(weight, WEIGHT_MAX), nodes })
+    this.#scale = undefined
   }
 
   delete(member: M): boolean {
-    if (!this.#members.delete(member)) return false
-    if (!this.#added.delete(member)) this.#removed.add(member)
-    return true
+    const id = this.#members.get(member)?.id
+    if (id !== undefined) this.cache.release(id)
+    this.#scale = undefined
+    return this.#members.delete(member)
   }
 
   /** Returns the member that owns a key, considering only `candidates` if given. Returns undefined if no member is eligible. */
   find(key: string, candidates?: ReadonlySet<M>): M | undefined {
-    if (this.#added.size > 0 || this.#removed.size > 0) this.#rebuild()
-    const ring = this.#ring
-    const first = indexOf(ring, hashOf(key))
-    for (let step = 0; step < ring.length; step++) {
-      const { member } = ring[(first + step) % ring.length]!
-      if (candidates === undefined || candidates.has(member)) return member
+    this.#scale ??=
+      VIRTUAL_NODES_MAX /
+      [...this.#members.values()].reduce((max, { weight }) => Math.max(max, weight), VIRTUAL_NODES_MAX)
+    const position = positionOf(key)
+    let owner: M | undefined
+    let ownerId = ''
+    let shortest = Number.POSITIVE_INFINITY
+    for (const { member, id, weight, nodes } of this.#members.values()) {
+      if (weight <= 0 || candidates?.has(member) === false) continue
+      const distance = distanceToNext(nodes.sorted, weight * this.#scale, position)
+      // Ties go by id, because the nodes of a cluster learn of the members in different orders.
+      if (distance > shortest || (distance === shortest && id > ownerId)) continue
+      owner = member
+      ownerId = id
+      shortest = distance
     }
-    return undefined
-  }
-
-  #rebuild(): void {
-    const retained =
-      this.#removed.size === 0 ? this.#ring : this.#ring.filter(node => !this.#removed.has(node.member))
-    const added: VirtualNode<M>[] = []
-    for (const member of this.#added) {
-      const { id, virtualNodes } = this.#members.get(member)!
-      for (let number = 0; number < virtualNodes; number++)
-        added.push({ hash: hashOf(`${id} #${number}`), member })
-    }
-    added.sort((one, other) => (one.hash < other.hash ? -1 : 1))
-    this.#ring = merge(added, retained)
-    this.#added.clear()
-    this.#removed.clear()
+    return owner
   }
 }
 
-function hashOf(text: string): string {
-  return hash('md5', text, 'hex')
+function positionOf(text: string): number {
+  return Number.parseInt(hash('md5', text, 'hex').slice(0, 10), 16)
 }
 
-/** Returns the index of the first virtual node at or after `hash`, or the ring's length if there is none. */
-function indexOf(ring: readonly VirtualNode<unknown>[], hash: string): number {
+/** Returns the clockwise distance from `position` to the next virtual node whose number is below `count`, which must be positive. */
+function distanceToNext(sorted: Float64Array, count: number, position: number): number {
   let low = 0
-  let high = ring.length
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (ring[middle]!.hash < hash) low = middle + 1
+    if (sorted[middle]! < position * NUMBERS) low = middle + 1
     else high = middle
   }
-  return low
-}
-
-/** Merges two sorted lists. For equal hashes, the node from `first` comes first. */
-function merge<M>(first: readonly VirtualNode<M>[], second: VirtualNode<M>[]): VirtualNode<M>[] {
-  if (first.length === 0) return second
-  const merged: VirtualNode<M>[] = []
-  let at = 0
-  for (const node of first) {
-    while (at < second.length && second[at]!.hash < node.hash) merged.push(second[at++]!)
-    merged.push(node)
+  for (let at = low; ; at++) {
+    const node = sorted[at % sorted.length]!
+    const nodePosition = Math.floor(node / NUMBERS)
+    if (node - nodePosition * NUMBERS < count)
+      return nodePosition - position + (at < sorted.length ? 0 : POSITIONS)
   }
-  while (at < second.length) merged.push(second[at++]!)
-  return merged
 }

@@ -53,8 +53,9 @@ t.test("a client's latest report is used for 30 s", async t => {
 t.test('at most 1000 processors are stored per client', async t => {
   const { messaging, clock } = messagingWith()
   const a = connectProcessor(messaging, 'a', { processorName: 'p0' })
-  for (let number = 1; number < 1005; number++)
+  for (let number = 1; number < 1000; number++)
     a.session.processorInfo(processorInfo({ processorName: `p${number}` }))
+  t.throws(() => a.session.processorInfo(processorInfo({ processorName: 'p1000' })), { code: 'AXONIQ-1900' })
   t.equal((await messaging.processors.list()).length, 1000)
   clock.advance(30_001)
   a.session.processorInfo(processorInfo({ processorName: 'p2000' }))

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
 import { RoundRobinSelector } from '../../../src/messaging/query/handler-selector.js'
-import { HashRing, VIRTUAL_NODES_MAX } from '../../../src/messaging/routing/consistent-hash.js'
+import { HashRing, WEIGHT_MAX } from '../../../src/messaging/routing/consistent-hash.js'
 import { selectBestTagMatches } from '../../../src/messaging/routing/tag-preference.js'
 
 const md5 = (text: string) => createHash('md5').update(text, 'utf8').digest('hex')
@@ -91,7 +91,7 @@ t.test('when restricted to candidates, a key belongs to the next virtual node of
 t.test('the number of virtual nodes is bounded, regardless of the weight', async t => {
   const ring = new HashRing<string>()
   ring.set('greedy', 'greedy', 2_000_000_000)
-  ring.set('modest', 'modest', VIRTUAL_NODES_MAX)
+  ring.set('modest', 'modest', WEIGHT_MAX)
   let greedy = 0
   for (let key = 0; key < 2000; key++) if (ring.find(`key ${key}`) === 'greedy') greedy++
   t.ok(greedy > 850 && greedy < 1150, `no more than the maximum weight allows: ${greedy}`)

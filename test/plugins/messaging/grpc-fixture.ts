@@ -61,7 +61,7 @@ export async function startServer(
     port: 0,
     host: '127.0.0.1',
     services: [
-      commandService(messaging.commands, { nodeName: messaging.node.name, log }),
+      commandService(messaging.commands, { nodeName: messaging.node.name, log, slicer: messaging.slicer }),
       platformService(messaging, log),
       processorAdminService(messaging),
       ...otherServices

@@ -12,7 +12,13 @@ import type { Test } from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { queryService } from '../../../plugins/messaging/query-service.js'
 import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
-import { ClientRegistry, type QueryOptions, QueryRouter, ShutdownGate } from '../../../src/messaging/index.js'
+import {
+  ClientRegistry,
+  type QueryOptions,
+  QueryRouter,
+  ShutdownGate,
+  TimeSlicer
+} from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
   QueryProviderOutbound,
@@ -66,7 +72,13 @@ export class QueryTestServer {
       transport: testTransport,
       port: 0,
       host: '127.0.0.1',
-      services: [queryService(this.queries, { nodeName: 'node-1', log: silentLogger })],
+      services: [
+        queryService(this.queries, {
+          nodeName: 'node-1',
+          log: silentLogger,
+          slicer: new TimeSlicer(systemClock)
+        })
+      ],
       log: silentLogger,
       keepAliveMs: 0,
       keepAliveTimeoutMs: 5000,

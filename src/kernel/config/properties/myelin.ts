@@ -131,6 +131,12 @@ export const MYELIN_PROPERTIES = [
     )
   ]),
   ...group('Messaging', 'myelin', [
+    int(
+      '.messaging.entries-per-context-max',
+      50_000,
+      'Limit on the handler registrations of one context on one node. Its clients, and its event processors with their segments, each have a separate limit of the same size.',
+      { min: 1 }
+    ),
     choice(
       '.grpc.transport',
       ['own', 'grpc-js'],

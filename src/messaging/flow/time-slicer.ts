@@ -1,0 +1,80 @@
+import type { Clock } from '../../kernel/index.js'
+
+/** No further task starts in a turn of the event loop once the tasks of that turn have taken this long. */
+const SLICE_MS = 10
+/** The lane of the tasks that serve all contexts. No context has this name. */
+const SHARED_LANE = ''
+
+/**
+ * Spreads work that clients can trigger in bulk, such as registrations and lists, over turns of the event loop. A task runs at once while
+ * the turn has time left. Otherwise it waits, and the contexts take turns. Each open call has at most a few waiting tasks.
+ */
+export class TimeSlicer {
+  /** The waiting tasks by context, with the next context first. */
+  readonly #lanes = new Map<string, Set<() => void>>()
+  #spentMs = 0
+  #isTurnScheduled = false
+
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs' | 'defer'>) {}
+
+  get waiting(): number {
+    let waiting = 0
+    for (const { size } of this.#lanes.values()) waiting += size
+    return waiting
+  }
+
+  /** Runs `task` now or in a later turn. The task must not throw. */
+  run(context: string, task: () => void): void {
+    if (this.#lanes.size === 0 && this.#spentMs < SLICE_MS) this.#execute(task)
+    else this.enqueue(context, task)
+  }
+
+  /** Like `run`, but never runs the task before returning. */
+  enqueue(context: string, task: () => void): void {
+    this.#lanes.set(
+      context,
+      (this.#lanes.get(context) ?? new Set<() => void>()).add(() => task())
+    )
+    this.#scheduleTurn()
+  }
+
+  /** Like `run`, for a task that has a result or may throw. */
+  call<T>(task: () => T, context = SHARED_LANE): Promise<T> {
+    return new Promise((resolve, reject) =>
+      this.run(context, () => {
+        try {
+          resolve(task())
+        } catch (error) {
+          reject(error)
+        }
+      })
+    )
+  }
+
+  #execute(task: () => void): void {
+    this.#scheduleTurn()
+    const startMs = this.clock.monotonicMs()
+    task()
+    this.#spentMs += this.clock.monotonicMs() - startMs
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return
+    this.#isTurnScheduled = true
+    this.clock.defer(() => this.#startTurn())
+  }
+
+  #startTurn(): void {
+    this.#isTurnScheduled = false
+    this.#spentMs = 0
+    // A lane that is set again moves to the end, where this loop visits it again.
+    for (const [context, lane] of this.#lanes) {
+      if (this.#spentMs >= SLICE_MS) return
+      const [task] = lane
+      lane.delete(task!)
+      this.#lanes.delete(context)
+      if (lane.size > 0) this.#lanes.set(context, lane)
+      this.#execute(task!)
+    }
+  }
+}

@@ -1,0 +1,54 @@
+import t from 'tap'
+import { InstructionStream } from '../../../plugins/messaging/instruction-stream.js'
+import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
+import { TimeSlicer } from '../../../src/messaging/index.js'
+import type { StreamCall } from '../../../src/wire/grpc/index.js'
+import { messageSchema, wrapMessage } from '../../../src/wire/index.js'
+
+const FIELDS = { subscribe: 1, response: 4 }
+
+t.test(
+  'costly instructions are spread over turns, in order per stream, and the contexts take turns',
+  async t => {
+    const clock = new ManualClock()
+    const slicer = new TimeSlicer(clock)
+    const events: string[] = []
+    const open = (context: string, name: string) => {
+      const note = (what: string) => () => events.push(`${name} ${what}`)
+      const stream = new InstructionStream({
+        call: { context, pause: note('paused'), resume: note('resumed') } as unknown as StreamCall,
+        stream: { clientId: name, resume: () => {}, close: note('closed'), terminate: note('terminated') },
+        schema: messageSchema('command.CommandProviderOutbound'),
+        fields: { ack: 5, instructionId: 6, outboundAck: 1 },
+        nodeName: 'node',
+        log: silentLogger,
+        sender: 'handler',
+        slicer,
+        isUrgent: field => field === FIELDS.response,
+        process: field => {
+          note(field === FIELDS.subscribe ? 'subscribed' : 'responded')()
+          if (field === FIELDS.subscribe) clock.advance(10)
+          return true
+        }
+      })
+      return { stream, send: (field: number) => stream.onMessage(wrapMessage(field, Buffer.alloc(0))) }
+    }
+    const noisy = ['n1', 'n2', 'n3'].map(name => open('noisy', name))
+    for (const { send } of noisy) send(FIELDS.subscribe)
+    open('quiet', 'q').send(FIELDS.subscribe)
+    for (const { send } of noisy.slice(0, 2)) send(FIELDS.response)
+    noisy[2]!.stream.onCancel()
+    const turns = [events.splice(0)]
+    while (slicer.waiting > 0) {
+      await new Promise(setImmediate)
+      turns.push(events.splice(0))
+    }
+    t.same(turns, [
+      ['n1 subscribed', 'n2 paused', 'n3 paused', 'q paused', 'n1 responded'],
+      ['n2 subscribed'],
+      ['q subscribed', 'q resumed'],
+      ['n3 subscribed'],
+      ['n2 responded', 'n2 resumed', 'n3 closed', 'n3 resumed']
+    ])
+  }
+)
