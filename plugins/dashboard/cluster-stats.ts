@@ -65,12 +65,16 @@ function describeProcessor(
   behindMs: number | undefined
 ): Processor {
   const { name, context, tokenStoreIdentifier, mode, isStreaming, instances } = status
-  const { trackers, ...overview } = processorOverview(status)
+  const { trackers, freeThreadInstances, canPause, canPlay, canSplit, canMerge } = processorOverview(status)
   const eventsAfter = (token: number) => store && Math.max(0, store.lastToken - token)
   const next = slowestSegmentPosition(status)
   const behindEvents = next && eventsAfter(next.token - 1)
   return {
-    ...overview,
+    freeThreadInstances,
+    canPause,
+    canPlay,
+    canSplit,
+    canMerge,
     name,
     context,
     tokenStoreIdentifier,

@@ -68,10 +68,9 @@ function assemble(services: Services) {
   const collector = new StatsCollector({
     stats: positions => reader.stats(positions),
     processors: async () =>
-      (await processors.list()).map(status => ({
-        ...status,
-        isKeptBalanced: processorBalancer.strategyOf(status) !== 'disabled'
-      })),
+      (await processors.list()).map(status =>
+        Object.assign(status, { isKeptBalanced: processorBalancer.strategyOf(status) !== 'disabled' })
+      ),
     clock: sources.clock
   })
   return { reader, states: new StateRoutes(sources, collector) }

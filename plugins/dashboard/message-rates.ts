@@ -2,10 +2,11 @@ import { type Clock, DurationWindow } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { RateTracker } from './rate-tracker.js'
 import type { Client, ClientLocation, ConnectionStats, Handler } from './state.js'
-import { sumConnections, sumHandlers } from './sums.js'
+import { sumConnections } from './sums.js'
 
 const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errorsPerSecond: 0 }
-const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
+/** Maximum number of combinations of message name and application that a node reports for one context. */
+const HANDLERS_PER_CONTEXT_MAX = 5000
 
 /**
  * Computes this node's share of the application stats. Summing the shares of all nodes counts nothing twice: an instance is counted only by
@@ -27,7 +28,7 @@ export class MessageRates {
     const { commands, queries, node: self } = this.messaging
     const clients = this.#clients()
     const connections: ConnectionStats[] = []
-    const handlers: Handler[] = []
+    const handlers = new HandlerRows()
     const locations = new Map<string, ClientLocation>()
     const waitingFor = countWaitingMessages(this.messaging)
 
@@ -35,12 +36,17 @@ export class MessageRates {
       locations.set(`${context}\n${id}`, { application, context, node })
       connections.push({ application, context, node, ...NO_TRAFFIC, instances: 1 })
     }
+    let previous: object | undefined
     for (const { kind, name, stream } of this.#registrations()) {
       const { componentName: application, context, clientId, node = self.name } = stream
-      locations.set(`${context}\n${clientId}`, { application, context, node })
-      const share = { instances: node === self.name ? 1 : 0, waiting: waitingFor(stream, name) }
-      if (share.instances + share.waiting > 0)
-        handlers.push({ kind, name, application, context, ...UNUSED, ...share })
+      if (stream !== previous) locations.set(`${context}\n${clientId}`, { application, context, node })
+      previous = stream
+      const instances = node === self.name ? 1 : 0
+      const waiting = waitingFor(stream, name)
+      const row = instances + waiting > 0 ? handlers.get(kind, name, application, context) : undefined
+      if (row === undefined) continue
+      row.instances += instances
+      row.waiting += waiting
     }
     for (const [kind, { stats }] of [
       ['command', commands],
@@ -55,12 +61,16 @@ export class MessageRates {
         if (source !== undefined) connections.push({ ...source, ...NO_TRAFFIC, sentPerSecond: perSecond })
         if (target === undefined) continue
         connections.push({ ...target, ...NO_TRAFFIC, handledPerSecond: perSecond, errorsPerSecond })
-        const [p99Ms = 0] = DurationWindow.percentilesMs([timer.durations], [0.99])
-        const traffic = { count, errors, perSecond, totalMs, p99Ms }
-        handlers.push({ kind, name, application: target.application, context, ...UNUSED, ...traffic })
+        const row = handlers.get(kind, name, target.application, context)
+        if (row === undefined) continue
+        row.count += count
+        row.errors += errors
+        row.perSecond += perSecond
+        row.totalMs += totalMs
+        row.p99Ms = Math.max(row.p99Ms, ...DurationWindow.percentilesMs([timer.durations], [0.99]))
       }
     }
-    return { clients, connections: sumConnections(connections), handlers: sumHandlers(handlers) }
+    return { clients, connections: sumConnections(connections), handlers: handlers.all() }
   }
 
   #clients(): Client[] {
@@ -85,6 +95,39 @@ export class MessageRates {
       for (const { name } of stream.registrations) yield { kind: 'command' as const, name, stream }
     for (const { query, stream } of queries.handledQueries())
       yield { kind: 'query' as const, name: query, stream }
+  }
+}
+
+type HandlerRow = { -readonly [Key in keyof Handler]: NonNullable<Handler[Key]> }
+
+/** The rows that a node's registrations and timers are added to. */
+class HandlerRows {
+  readonly #byContext = new Map<string, Map<string, HandlerRow>>()
+
+  /** Returns a row, creating it if necessary. Returns undefined if it would exceed `HANDLERS_PER_CONTEXT_MAX`. */
+  get(kind: Handler['kind'], name: string, application: string, context: string): HandlerRow | undefined {
+    const rows = this.#byContext.get(context) ?? new Map<string, HandlerRow>()
+    this.#byContext.set(context, rows)
+    const key = `${name}\n${kind}\n${application}`
+    if (rows.size < HANDLERS_PER_CONTEXT_MAX && !rows.has(key))
+      rows.set(key, {
+        kind,
+        name,
+        application,
+        context,
+        instances: 0,
+        waiting: 0,
+        count: 0,
+        errors: 0,
+        perSecond: 0,
+        totalMs: 0,
+        p99Ms: 0
+      })
+    return rows.get(key)
+  }
+
+  all(): Handler[] {
+    return [...this.#byContext.values()].flatMap(rows => [...rows.values()])
   }
 }
 

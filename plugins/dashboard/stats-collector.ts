@@ -1,4 +1,4 @@
-import { type Clock, SingleFlight, withTimeout } from '../../src/kernel/index.js'
+import { type Clock, SingleFlight, withTimeout, yieldToEventLoop } from '../../src/kernel/index.js'
 import {
   type ClusterStats,
   combineStats,
@@ -53,7 +53,14 @@ export class StatsCollector {
     const positions = processors
       .flatMap(processor => slowestSegmentPosition(processor) ?? [])
       .slice(0, POSITIONS_MAX)
-    return combineStats(await this.deps.stats(positions), processors, this.deps.clock.now())
+    // With long lists, each step takes tens of milliseconds, so let other work run in between.
+    const { stats, clock } = this.deps
+    await yieldToEventLoop(clock)
+    const byNode = await stats(positions)
+    await yieldToEventLoop(clock)
+    const combined = combineStats(byNode, processors, clock.now())
+    await yieldToEventLoop(clock)
+    return combined
   }
 
   /**

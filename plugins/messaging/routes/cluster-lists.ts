@@ -35,8 +35,8 @@ export function createScopeFilter({
 export async function listResponse<Row extends { readonly context: string }, Json>(
   pending: Promise<ClusterWideRows<Row>>,
   scope: ListScope,
-  toJson: (rows: ClusterWideRows<Row>['rows']) => Json
+  toJson: (rows: ClusterWideRows<Row>['rows']) => Json | Promise<Json>
 ) {
   const list = await pending
-  return { headers: missingNodeHeaders(list), json: toJson(list.rows.filter(createScopeFilter(scope))) }
+  return { headers: missingNodeHeaders(list), json: await toJson(list.rows.filter(createScopeFilter(scope))) }
 }

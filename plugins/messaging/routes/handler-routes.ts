@@ -1,6 +1,6 @@
 import { ClientId, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
 import { groupBy } from '../../../src/kernel/index.js'
-import type { ActivityRows, MessageKind, Messaging } from '../../../src/messaging/index.js'
+import type { ActivityRows, MessageKind, Messaging, TimeSlicer } from '../../../src/messaging/index.js'
 import {
   type CallRights,
   clusterWideResponse,
@@ -111,13 +111,22 @@ function commandRoutes({ activity, node: self }: Messaging): HttpRoute[] {
       ),
       async handle({ rights }) {
         const { headers, rows } = await countHandled(activity, 'command', rights)
-        return { headers, json: rows.map(({ name, ...row }) => ({ command: name, ...row })) }
+        return {
+          headers,
+          json: rows.map(({ name, clientId, context, componentName, count }) => ({
+            command: name,
+            clientId,
+            context,
+            componentName,
+            count
+          }))
+        }
       }
     })
   ]
 }
 
-function queryRoutes({ activity }: Messaging): HttpRoute[] {
+function queryRoutes({ activity, slicer }: Messaging): HttpRoute[] {
   const countSubscriptions = (
     list: 'subscriptionsByQuery' | 'subscriptionsByComponent',
     name: string,
@@ -147,7 +156,8 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
           })
         )
       ),
-      handle: ({ rights }) => listResponse(activity.list('queryHandlers'), { rights }, groupByQuery)
+      handle: ({ rights }) =>
+        listResponse(activity.list('queryHandlers'), { rights }, rows => groupByQuery(rows, slicer))
     }),
     defineRoute({
       ...QUERIES,
@@ -159,10 +169,13 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
         Type.Array(Type.Object({ name: QueryName, responseTypes: ResultNames }))
       ),
       handle: ({ params, query, rights }) =>
-        listResponse(activity.list('queryHandlers'), { rights, contexts: query.context }, rows =>
-          groupByQuery(rows.filter(({ componentName }) => componentName === params.component)).map(
-            ({ query, resultNames }) => ({ name: query, responseTypes: resultNames })
-          )
+        listResponse(activity.list('queryHandlers'), { rights, contexts: query.context }, async rows =>
+          (
+            await groupByQuery(
+              rows.filter(({ componentName }) => componentName === params.component),
+              slicer
+            )
+          ).map(({ query, resultNames }) => ({ name: query, responseTypes: resultNames }))
         )
     }),
     defineRoute({
@@ -194,9 +207,12 @@ function queryRoutes({ activity }: Messaging): HttpRoute[] {
       ),
       async handle({ rights }) {
         const { headers, rows } = await countHandled(activity, 'query', rights)
-        const json = rows.map(({ name, ...row }) => ({
-          queryDefinition: { queryName: name, context: row.context },
-          ...row
+        const json = rows.map(({ name, clientId, context, componentName, count }) => ({
+          queryDefinition: { queryName: name, context },
+          clientId,
+          context,
+          componentName,
+          count
         }))
         return { headers, json }
       }
@@ -222,16 +238,30 @@ async function countHandled(activity: Messaging['activity'], kind: MessageKind, 
   return { headers: missingNodeHeaders(handlers, handled), rows }
 }
 
-function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][]) {
-  const registrations = handlers.flatMap(handler => handler.queries.map(query => ({ ...handler, ...query })))
-  return [...groupBy(registrations, ({ name }) => name)]
-    .sort(([one], [other]) => (one < other ? -1 : 1))
-    .map(([query, rows]) => ({
-      query,
-      resultNames: [...new Set(rows.flatMap(row => row.resultNames))].sort(),
-      components: [...groupBy(rows, row => row.componentName)].map(([component, streams]) => ({
+/** Number of queries that one task of the slicer describes. */
+const QUERIES_PER_TASK = 2000
+
+async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], slicer: TimeSlicer) {
+  const byName = await slicer.call(() =>
+    groupBy(
+      handlers.flatMap(handler => handler.queries.map(query => ({ handler, query }))),
+      ({ query }) => query.name
+    )
+  )
+  const describe = (name: string) => {
+    const rows = byName.get(name)!
+    return {
+      query: name,
+      resultNames: [...new Set(rows.flatMap(({ query }) => query.resultNames))].sort(),
+      components: [...groupBy(rows, ({ handler }) => handler.componentName)].map(([component, streams]) => ({
         component,
-        clients: streams.map(({ streamId, context }) => `${streamId}.${context}`)
+        clients: streams.map(({ handler }) => `${handler.streamId}.${handler.context}`)
       }))
-    }))
+    }
+  }
+  const names = await slicer.call(() => [...byName.keys()].sort())
+  const described: ReturnType<typeof describe>[] = []
+  for (let at = 0; at < names.length; at += QUERIES_PER_TASK)
+    described.push(...(await slicer.call(() => names.slice(at, at + QUERIES_PER_TASK).map(describe))))
+  return described
 }

@@ -28,8 +28,10 @@ const ERROR_CHARACTERS_MAX = 1000
 /** The memory of a decoded report and of one of its segments, without the characters of their strings. */
 const REPORT_BYTES = 512
 const SEGMENT_BYTES = 128
-/** A report becomes a status, an overview and a row in each list, which costs about as much as listing this many segments. */
+/** A report becomes a status, an overview and a row in each list, which costs about as much as this many rows of other lists. */
 const REPORT_ENTRIES = 5
+/** A segment has more members than a row of any other list. */
+const SEGMENT_ENTRIES = 2
 
 /** Stores the latest event processor reports of each client stream. A report is discarded when it times out or its stream closes. */
 export class ProcessorReports {
@@ -99,7 +101,7 @@ function prepare({ clientId, componentName, version }: ConnectedClient, info: Ev
   let bytes = REPORT_BYTES + 2 * names.join('').length
   const segmentStatus = info.segmentStatus.map(segment => {
     const errorState = truncate(segment.errorState, ERROR_CHARACTERS_MAX)
-    entries += errorState === '' ? healthyEntries : entriesOf(clientId, errorState)
+    entries += SEGMENT_ENTRIES - 1 + (errorState === '' ? healthyEntries : entriesOf(clientId, errorState))
     bytes += SEGMENT_BYTES + 2 * errorState.length
     return errorState === segment.errorState ? segment : { ...segment, errorState }
   })

@@ -18,7 +18,7 @@ const withSegments = (count: number, errorState = '') =>
 t.test(
   'the segments of all clients of a context share one limit, until they expire or disconnect',
   async t => {
-    const { messaging, clock } = messagingWith({ entriesPerContextMax: 100 })
+    const { messaging, clock } = messagingWith({ entriesPerContextMax: 200 })
     const [first, second, other] = ['default', 'default', 'other'].map(
       context => connect(messaging, { context }).session
     )
@@ -27,7 +27,7 @@ t.test(
     other!.processorInfo(withSegments(80))
     first!.close('gone')
     t.throws(
-      () => second!.processorInfo(withSegments(30, 'x'.repeat(1000))),
+      () => second!.processorInfo(withSegments(50, 'x'.repeat(1000))),
       FULL,
       'long texts count several times'
     )
