@@ -53,13 +53,13 @@ function problemOf(handler: HandlerStream, silentMs: number): Problem | undefine
   const { kind, context, clientId, componentName, queue, sentSinceResponse } = handler
   const common = { severity: 'degraded', context, command: ['clients'] } as const
   const who = `The ${kind} handler ${clientId} of ${componentName} in context ${context}`
-  const queued = `${queue.waiting} ${PLURALS[kind]} are queued for it`
+  const queued = `Queued ${PLURALS[kind]}: ${queue.waiting}`
   if (STUCK_THRESHOLDS.some(least => sentSinceResponse >= least.messages && silentMs >= least.silentMs))
     return {
       ...common,
       kind: 'handlerStuck',
       title: `${who} is stuck`,
-      meaning: `It has received ${sentSinceResponse} ${PLURALS[kind]} and has responded to none for ${Math.round(silentMs / 1000)} s. ${queued}. Other handlers are not affected`,
+      meaning: `It has received ${sentSinceResponse} ${PLURALS[kind]} and has responded to none for ${Math.round(silentMs / 1000)} s. Other handlers are not affected. ${queued}`,
       remedy:
         'Check the threads of that instance and what they are waiting for, or restart it. To list the instances, run'
     }
@@ -68,7 +68,7 @@ function problemOf(handler: HandlerStream, silentMs: number): Problem | undefine
     ...common,
     kind: 'handlerOverloaded',
     title: `${who} is overloaded`,
-    meaning: `It has used up its permits, and ${queued}`,
+    meaning: `It has used up its permits. ${queued}`,
     remedy: 'Make the handler faster, or add instances. To list the instances, run'
   }
 }

@@ -15,7 +15,7 @@ class Fixture {
   ended: unknown[] = []
   accepts = true
   isAsync = false
-  /** Total number of events that the transport has capacity for. */
+  /** Bytes of events that the stream may hold at once. */
   capacity = Number.POSITIVE_INFINITY
   beforeRead: (() => void) | undefined
 
@@ -36,7 +36,7 @@ class Fixture {
         this.sent.push(decodeMessage(EventWithToken, message).token)
         return this.accepts
       },
-      hasCapacityFor: () => this.sent.length < this.capacity,
+      hasCapacityFor: (bytes: number) => bytes <= this.capacity,
       end: (error?: unknown) => void this.ended.push(error)
     }
     return new EventTracker(
@@ -250,18 +250,23 @@ t.test('streams share one copy of a large event, which is freed once none of the
   t.ok((await send(8)) !== messages[2])
 })
 
-t.test('a stream whose transport has no capacity for an event resumes with that event', async t => {
+t.test('a stream reads nothing without memory for a batch, and waits at an event that needs more', async t => {
   const fixture = new Fixture()
-  fixture.append('wanted', 10)
-  fixture.capacity = 4
+  fixture.append('wanted', 4)
+  fixture.capacity = 0
   const tracker = fixture.track(0)
-  tracker.start(10)
-  await settle()
-  t.same([fixture.sent, tracker.nextToken], [tokens(0, 4), 4])
-  fixture.capacity = 10
-  tracker.resume()
-  await settle()
-  t.same(fixture.sent, tokens(0, 10), 'the wait used no permit')
+  tracker.start(5)
+  const resumeWith = async (capacity: number) => {
+    fixture.capacity = capacity
+    tracker.resume()
+    await settle()
+    return [fixture.sent, tracker.nextToken]
+  }
+  t.same(await resumeWith(1000), [[], 0])
+  t.same(await resumeWith(550_000), [tokens(0, 4), 4])
+  fixture.append('x'.repeat(600_000), 1)
+  t.same(await resumeWith(550_000), [tokens(0, 4), 4])
+  t.same(await resumeWith(700_000), [tokens(0, 5), 5], 'the wait used no permit')
 })
 
 for (const when of ['queued', 'reading'])

@@ -99,7 +99,9 @@ t.test('health is WARN while commands wait for a handler without permits', async
   const check = services.all(HealthCheck).find(({ name }) => name === 'command')!
   const prefixOfQueue = `${stream.streamId}.default`
   t.match(stream.streamId, /^handler\.[0-9a-f-]{36}$/)
-  t.same(await check.check(), {
+  const { problems, ...health } = await check.check()
+  t.match(problems, [{ kind: 'handlerOverloaded', context: 'default', title: /handler handler of orders/ }])
+  t.same(health, {
     status: 'WARN',
     details: { [`${prefixOfQueue}.waitingCommands`]: 1, [`${prefixOfQueue}.permits`]: 0 }
   })
