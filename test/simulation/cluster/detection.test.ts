@@ -12,7 +12,10 @@ for (const known of KNOWN_FAILURES.filter(({ seed }) => seed !== undefined)) {
   })
 }
 
-for (const mutant of CLUSTER_MUTANTS) {
+// The mutants test the simulator rather than the server, and each takes about ten seconds, so the short form samples them.
+const mutants = CLUSTER_MUTANTS.filter((_, index) => process.env.CI_FULL === '1' || index % 4 === 0)
+
+for (const mutant of mutants) {
   t.test(`the mutant is caught: ${mutant.description}`, async t => {
     const { seed, message } = await search(mutant, SEARCH_SEEDS)
     t.not(seed, undefined, message)
