@@ -1,6 +1,6 @@
 import type { Administration, FollowerStatus, QuarantineManager } from '../../src/cluster/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
-import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
+import { gauge, type Measurement, type MetricsSource, maxGauge } from '../../src/kernel/index.js'
 
 /** Creates the cluster metrics as seen by this node. They include the replication lag of each context that this node leads. */
 export function clusterMetrics(administration: Administration): MetricsSource {
@@ -40,7 +40,7 @@ function* lag(context: string, follower: FollowerStatus): Generator<Measurement>
   const what = 'that the member has not replicated yet'
   yield gauge('myelin.replication.lag.entries', `Log entries ${what}`, behindEntries, tags)
   yield gauge('myelin.replication.lag.bytes', `Bytes ${what}`, behindBytes, tags, 'bytes')
-  yield gauge(
+  yield maxGauge(
     'myelin.replication.lag.time',
     `Age of the oldest entry ${what}`,
     behindMs / 1000,

@@ -42,6 +42,7 @@ import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
 import { HealthLog } from './health-log.js'
 import { licenseService } from './license-service.js'
+import { processorMetrics } from './processor-metrics.js'
 import { raftHealth } from './raft-health.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { accountRoutes } from './routes/account-routes.js'
@@ -114,6 +115,9 @@ export default definePlugin({
     services.add(MetricsSource, bound => scrubMetrics(bound.get(ClusterToken).repair))
     services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))
     services.add(MetricsSource, bound => retentionMetrics(bound.get(ClusterToken)))
+    services.add(MetricsSource, bound =>
+      processorMetrics(bound.get(MessagingToken), bound.get(EventStoreToken))
+    )
     services.add(GrpcService, licenseService)
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))

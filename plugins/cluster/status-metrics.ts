@@ -1,5 +1,5 @@
 import type { Administration, Finding } from '../../src/cluster/index.js'
-import { gauge, type MetricsSource, type Tags } from '../../src/kernel/index.js'
+import { gauge, type Measurement, type MetricsSource, maxGauge } from '../../src/kernel/index.js'
 
 const STATUS_VALUES = { works: 0, degraded: 1, broken: 2 }
 const SEVERITY_LABELS = { degraded: 'warning', broken: 'critical' }
@@ -14,14 +14,7 @@ export function statusMetrics(administration: Administration): MetricsSource {
         'The result of myelin status on this node: 0 for OK, 1 for WARNING, 2 for CRITICAL',
         STATUS_VALUES[administration.isInitialised ? severity : 'broken']
       )
-      const labelSets = new Map(findings.flatMap(labelsOf).map(tags => [JSON.stringify(tags), tags]))
-      for (const tags of labelSets.values())
-        yield gauge(
-          'myelin.status.finding',
-          '1 while a finding of this kind exists; absent otherwise',
-          1,
-          tags
-        )
+      for (const finding of findings) yield* findingSeries(finding)
       for (const { context, intact, desired } of administration.replicaCounts()) {
         const intactHelp = 'Number of reachable, intact replicas of the worst-protected event of the context'
         yield gauge('myelin.replicas.intact', intactHelp, intact, { context })
@@ -33,11 +26,14 @@ export function statusMetrics(administration: Administration): MetricsSource {
   }
 }
 
-/** Returns one set of labels per affected node and context. None of them comes from a client, so clients cannot add series. */
-function labelsOf({ kind, severity, nodes, contexts }: Finding): Tags[] {
-  const byNode = nodes.length === 0 ? [{}] : nodes.map(node => ({ node }))
-  const byContext = contexts.length === 0 ? [{}] : contexts.map(context => ({ context }))
-  return byNode.flatMap(node =>
-    byContext.map(context => ({ kind, severity: SEVERITY_LABELS[severity], ...node, ...context }))
-  )
+/** Yields one series per affected node and context. The actuator merges the series of findings that have the same labels. */
+function* findingSeries({ kind, severity, nodes, contexts }: Finding): Iterable<Measurement> {
+  for (const node of nodes.length === 0 ? [undefined] : nodes)
+    for (const context of contexts.length === 0 ? [undefined] : contexts)
+      yield maxGauge('myelin.status.finding', '1 while a finding of this kind exists; absent otherwise', 1, {
+        kind,
+        severity: SEVERITY_LABELS[severity],
+        ...(node !== undefined && { node }),
+        ...(context !== undefined && { context })
+      })
 }

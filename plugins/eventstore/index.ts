@@ -63,8 +63,7 @@ export default definePlugin({
       addContextMetrics: metrics =>
         services.add(MetricsSource, bound => ({
           *measurements() {
-            for (const store of bound.get(EventStoreToken).stores())
-              yield* metrics(store, { context: store.name })
+            for (const store of bound.get(EventStoreToken).stores()) yield* metrics(store)
           }
         }))
     }

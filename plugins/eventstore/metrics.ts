@@ -8,6 +8,7 @@ import {
 import {
   counter,
   gauge,
+  histogram,
   type Measurement,
   type MetricsSource,
   rateGauges,
@@ -22,10 +23,14 @@ export function eventStoreMetrics(eventStore: EventStore, withLegacyNames: boole
       for (const store of eventStore.stores()) {
         const tags = { context: store.name }
         yield* operations(store, tags)
+        const latency =
+          'Latency of the append transactions that this node has proposed, including rejected ones'
+        yield histogram('myelin.append.duration', latency, store.stats.appends.histogram, tags)
         if (withLegacyNames) yield* legacyMetrics(store, tags)
         yield* storage(store, tags)
       }
       yield* indexes(eventStore)
+      yield* readCache(eventStore)
       yield* storageFailures(eventStore)
       const { stats } = eventStore.checkpointer
       yield counter('myelin.checkpoint.count', 'Checkpoints written', stats.checkpoints)
@@ -86,6 +91,34 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
     yield counter(`${name}.rate.count`, `${what} appended since startup`, rate.count, tags)
     yield* rateGauges(`${name}.rate`, `${what} appended`, rate, tags)
   }
+}
+
+function* readCache({ cache: { stats, bytesMax } }: EventStore): Iterable<Measurement> {
+  const prefix = 'myelin.read.cache'
+  yield gauge(
+    `${prefix}.used`,
+    'Memory used by the cache of event and index blocks',
+    stats.bytes,
+    {},
+    'bytes'
+  )
+  yield gauge(
+    `${prefix}.limit`,
+    'Capacity of the read cache (myelin.event.read-cache-size)',
+    bytesMax,
+    {},
+    'bytes'
+  )
+  yield gauge(`${prefix}.entries`, 'Blocks and block indexes in the read cache', stats.entries)
+  yield counter(`${prefix}.hits`, 'Lookups served from the read cache', stats.hits)
+  yield counter(`${prefix}.misses`, 'Lookups that missed the read cache, and went to the disk', stats.misses)
+  yield counter(
+    `${prefix}.prefetches`,
+    'Blocks read into the read cache before they were needed',
+    stats.readsAhead
+  )
+  yield gauge(`${prefix}.files`, 'Segment files that are open for reading', stats.openFiles)
+  yield gauge(`${prefix}.waiting`, 'Disk reads waiting for the thread pool', stats.waitingReads)
 }
 
 function* indexes({

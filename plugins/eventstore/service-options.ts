@@ -1,5 +1,5 @@
 import type { AppendLimits, ContextStore } from '../../src/eventstore/index.js'
-import type { Clock, Measurement, ServiceRegistry, Services, Settings, Tags } from '../../src/kernel/index.js'
+import type { Clock, Measurement, ServiceRegistry, Services, Settings } from '../../src/kernel/index.js'
 import type { InterceptorChains } from '../../src/wire/index.js'
 
 /** The options shared by the gRPC services of all features. */
@@ -19,5 +19,5 @@ export interface FeatureSetup {
   readonly settings: Settings
   readonly serviceOptions: (bound: Services) => EventServiceOptions
   /** Registers metrics that are collected for each open context. */
-  readonly addContextMetrics: (metrics: (store: ContextStore, tags: Tags) => Iterable<Measurement>) => void
+  readonly addContextMetrics: (metrics: (store: ContextStore) => Iterable<Measurement>) => void
 }

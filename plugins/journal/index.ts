@@ -5,6 +5,7 @@ import {
   definePlugin,
   Fatal,
   gauge,
+  histogram,
   Logger,
   MetricsSource,
   type Services,
@@ -21,19 +22,6 @@ import {
 import { DirectoryLock } from './directory-lock.js'
 
 const IDENTITY_MAX = 2 ** 32 - 1
-
-const BYTE_METRICS = [
-  [counter, 'writtenBytes', 'myelin.journal.written', 'Bytes written to the journal'],
-  [gauge, 'queuedBytes', 'myelin.journal.queued', 'Bytes waiting to be written to the journal'],
-  [gauge, 'liveBytes', 'myelin.journal.live', 'Bytes of journal records that are still needed'],
-  [
-    gauge,
-    'fileBytes',
-    'myelin.journal.size',
-    'Size of the journal files, excluding spare files and the reserve file'
-  ],
-  [counter, 'carriedBytes', 'myelin.journal.carried', 'Bytes of live entries copied out of old journal files']
-] as const
 
 /** Provides the on-disk journal, and the file system that all storage uses. */
 export default definePlugin({
@@ -111,8 +99,32 @@ function journalMetrics(services: Services): MetricsSource {
         'Journal fsyncs that ran on the event loop instead of in the thread pool',
         stats.syncsInLoop ?? 0
       )
-      for (const [measure, field, name, description] of BYTE_METRICS)
-        yield measure(name, description, stats[field] ?? 0, {}, 'bytes')
+      if (stats.syncDurations !== undefined)
+        yield histogram(
+          'myelin.journal.fsync.duration',
+          'Latency of the fsyncs of the journal',
+          stats.syncDurations
+        )
+      const { writtenBytes, queuedBytes, liveBytes, fileBytes = 0, carriedBytes = 0 } = stats
+      yield counter('myelin.journal.written', 'Bytes written to the journal', writtenBytes, {}, 'bytes')
+      yield gauge(
+        'myelin.journal.queued',
+        'Bytes waiting to be written to the journal',
+        queuedBytes,
+        {},
+        'bytes'
+      )
+      yield gauge(
+        'myelin.journal.live',
+        'Bytes of journal records that are still needed',
+        liveBytes,
+        {},
+        'bytes'
+      )
+      const size = 'Size of the journal files, excluding spare files and the reserve file'
+      yield gauge('myelin.journal.size', size, fileBytes, {}, 'bytes')
+      const carried = 'Bytes of live entries copied out of old journal files'
+      yield counter('myelin.journal.carried', carried, carriedBytes, {}, 'bytes')
     }
   }
 }

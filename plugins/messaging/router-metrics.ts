@@ -141,9 +141,8 @@ function* legacyMetrics(router: MessageRouter, terms: Terms): Iterable<Measureme
 
 function* queueSizes(name: string, router: MessageRouter, { title }: Terms): Iterable<Measurement> {
   for (const { streamId, context, queue } of router.handlers()) {
-    yield gauge(name, `${title} queued for a handler`, queue.waiting, {
-      destination: `${streamId}.${context}`
-    })
+    const tags = { destination: `${streamId}.${context}` }
+    yield { ...gauge(name, `${title} queued for a handler`, queue.waiting, tags), context }
   }
 }
 

@@ -57,7 +57,7 @@ function* groupMeasurements(status: GroupStatus): Generator<Measurement> {
   const tags = { group: String(status.group) }
   yield gauge(
     'myelin.raft.role',
-    `Role: ${ROLES.map((role, i) => `${i} ${role}`).join(', ')}`,
+    'Role: 0 follower, 1 candidate, 2 leader, 3 preCandidate, 4 fatal, 5 removed',
     ROLES.indexOf(status.role),
     tags
   )

@@ -53,7 +53,7 @@ async function spaceOf(path: string): Promise<Space | Error> {
 export function diskMeters(directories: () => Iterable<string>): MetricsSource {
   return {
     *measurements() {
-      for (const path of new Set([...directories()].map(mountPoint))) {
+      for (const path of new Set([...new Set(directories())].map(mountPoint))) {
         const space = tryStatfs(path)
         if (space === undefined) continue
         yield gauge('disk.free', 'Free disk space', space.bavail * space.bsize, { path }, 'bytes')

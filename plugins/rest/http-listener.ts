@@ -62,7 +62,7 @@ export class HttpListener implements MetricsSource {
       this.#limit?.dropped ?? 0,
       tags
     )
-    yield* this.#limitMeters.measurements(tags)
+    yield* this.#limitMeters.measurements(tags.port)
   }
 
   /** Starts serving `routes`. Rejects if a route is invalid or the port cannot be bound. */

@@ -13,7 +13,8 @@ import {
   LoggerControl,
   MetricsSource,
   type Services,
-  type Settings
+  type Settings,
+  systemClock
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { resolveJournalDirectory } from '../../src/storage/index.js'
@@ -37,6 +38,7 @@ import { logSecuritySettings } from './audit.js'
 import { diskMeters, diskSpaceHealth } from './disk-space.js'
 import { HttpListener } from './http-listener.js'
 import { logMeters } from './meters/log-meters.js'
+import { LoopDelay } from './meters/loop-delay.js'
 import { processMeters } from './meters/process-meters.js'
 import { RequestMeters } from './meters/request-meters.js'
 import { openApiRoutes } from './openapi/document-routes.js'
@@ -76,8 +78,10 @@ export default definePlugin({
     const audit = services.get(Logger).child({ logger: 'AUDIT.rest' })
     logSecuritySettings(settings, audit)
     const requests = new RequestMeters(services.get(Clock))
+    const loopDelay = new LoopDelay(systemClock)
     const open: HttpListener[] = []
-    const sources = () => [requests, sessions, ...open].flatMap(source => [...source.measurements()])
+    const sources = () =>
+      [requests, sessions, loopDelay, ...open].flatMap(source => [...source.measurements()])
     const actuator = actuatorRoutes(actuatorOptions(services, settings, options, { measurements: sources }))
     const gate = activeAccessGate(services, settings)
     const sessions = new Sessions(
@@ -120,7 +124,7 @@ export default definePlugin({
     await main.listen(routes)
     services.get(HttpEndpoint).port = main.port
     if (pages !== undefined) services.get(DashboardAddress).url = main.url(hostName)
-    if (actuatorPort === undefined) return open
+    if (actuatorPort === undefined) return [...open, loopDelay]
     const own = new HttpListener({
       ...common,
       tls: resolvePortTls(services, settings, 'actuator'),
@@ -134,10 +138,10 @@ export default definePlugin({
       await main.close()
       throw error
     })
-    return open
+    return [...open, loopDelay]
   },
-  stop: async (_context, listeners) => {
-    await Promise.all(listeners.map(listener => listener.close()))
+  stop: async (_context, running) => {
+    await Promise.all(running.map(part => part.close()))
   }
 })
 
@@ -173,6 +177,10 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
       logMeters(logging),
       http
     ],
+    seriesLimits: {
+      seriesMax: settings.number('myelin.metrics.series-max'),
+      bytesMax: settings.number('myelin.metrics.size-max')
+    },
     nodeName: services.get(MessagingToken).node.name,
     logging,
     configuration: services.get(ConfigurationReport),

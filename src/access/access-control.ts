@@ -185,8 +185,12 @@ export class AccessControl implements AccessGate {
     throw this.#reject('too many attempts', { user, from }, message)
   }
 
-  #application({ token, certificate }: Credentials): Identity | undefined {
+  #application({ token, authorization, certificate }: Credentials): Identity | undefined {
     if (token) return this.#accounts().byToken(token)
+    // Prometheus can send a token only as a bearer token (RFC 6750). An unknown one may be meant for an authenticator.
+    const bearer = authorization?.match(/^bearer +(\S+)$/i)?.[1]
+    const application = bearer === undefined ? undefined : this.#accounts().byToken(bearer)
+    if (application !== undefined) return application
     return certificate === undefined ? undefined : this.#accounts().application(certificate)
   }
 

@@ -28,6 +28,15 @@ export class DurationWindow {
     if (durationMs > this.#longestMs[slice]!) this.#longestMs[slice] = durationMs
   }
 
+  /** Adds the durations of another window to the current slice. */
+  add(other: DurationWindow): void {
+    const start = this.#slice * BUCKETS
+    for (let slice = 0, at = 0; slice < SLICES; slice++)
+      for (let bucket = 0; bucket < BUCKETS; bucket++, at++)
+        this.#counts[start + bucket]! += other.#counts[at]!
+    this.#longestMs[this.#slice] = Math.max(this.#longestMs[this.#slice]!, other.maxMs)
+  }
+
   advance(): void {
     this.#slice = (this.#slice + 1) % SLICES
     this.#counts.fill(0, this.#slice * BUCKETS, (this.#slice + 1) * BUCKETS)

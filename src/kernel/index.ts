@@ -55,7 +55,7 @@ export { LOG_LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
-export { counter, gauge, histogram, rateGauges, type Tags, timer } from './measurements.js'
+export { counter, gauge, histogram, maxGauge, rateGauges, type Tags, timer } from './measurements.js'
 export {
   type Measurement,
   MetricsSource

@@ -18,6 +18,11 @@ function measurementFactory(kind: 'counter' | 'gauge') {
   ): Measurement => ({ name, kind, description, value, tags, ...(unit && { unit }) })
 }
 
+/** Creates a gauge whose series are combined by their maximum, because their sum means nothing. Lags and ages are such gauges. */
+export function maxGauge(...parameters: Parameters<typeof gauge>): Measurement {
+  return { ...gauge(...parameters), aggregation: 'max' }
+}
+
 /** Creates a timer measurement from a `DurationTimer`, converting milliseconds to seconds. */
 export function timer(
   name: string,

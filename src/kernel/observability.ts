@@ -9,8 +9,12 @@ export interface Measurement {
   readonly description: string
   readonly unit?: 'seconds' | 'bytes' | 'files'
   readonly tags?: Readonly<Record<string, string>>
+  /** The context that the series belongs to. Needed only if it has no `context` tag. */
+  readonly context?: string
   /** The current value of a gauge, the total of a counter, or the number of observations of a timer or histogram. */
   readonly value: number
+  /** How series are combined when a tag is hidden or dropped. Use `max` for a gauge such as a lag. Default: `sum`. */
+  readonly aggregation?: 'sum' | 'max'
   /** The sum of all durations. Timers and histograms only. */
   readonly totalSeconds?: number
   readonly maxSeconds?: number

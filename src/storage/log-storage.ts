@@ -1,4 +1,4 @@
-import { token } from '../kernel/index.js'
+import { type DurationHistogram, token } from '../kernel/index.js'
 import type { StorageFullError } from './storage-errors.js'
 
 /** The persistent Raft state of one group. A single-node group stays at term 1 and vote 0. */
@@ -102,6 +102,7 @@ export interface LogStorageStats {
   readonly syncs: number
   /** Number of `syncs` that ran on the event loop and briefly blocked it. */
   readonly syncsInLoop?: number
+  readonly syncDurations?: DurationHistogram
   readonly writtenBytes: number
   readonly queuedBytes: number
   /** Total size of the log files, including obsolete records. */

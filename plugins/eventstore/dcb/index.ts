@@ -5,7 +5,7 @@ import {
   type EventStore,
   EventStoreToken
 } from '../../../src/eventstore/index.js'
-import { counter, gauge, type Measurement, type Settings, type Tags } from '../../../src/kernel/index.js'
+import { counter, gauge, type Measurement, type Settings } from '../../../src/kernel/index.js'
 import { GrpcService } from '../../../src/wire/grpc/index.js'
 import type { EventServiceOptions, FeatureSetup } from '../service-options.js'
 import { dcbEventMethods } from './dcb-event-service.js'
@@ -14,7 +14,7 @@ import { dcbSnapshotMethods } from './dcb-snapshot-service.js'
 /** Registers the gRPC services and metrics for DCB contexts. */
 export function registerDcb({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
   services.add(GrpcService, bound => dcbService(bound.get(EventStoreToken), serviceOptions(bound)))
-  addContextMetrics((store, tags) => (store.options.dcb ? dcbMetrics(store, tags) : []))
+  addContextMetrics(store => (store.options.dcb ? dcbMetrics(store) : []))
 }
 
 export function readDcbOptions(settings: Settings): DcbOptions {
@@ -35,7 +35,8 @@ export function dcbService(eventStore: EventStore, options: EventServiceOptions)
 }
 
 /** Yields the metrics that are specific to DCB contexts. */
-function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
+function* dcbMetrics(store: ContextStore): Iterable<Measurement> {
+  const tags = { context: store.name }
   const { appends, reads, indexStats, tagChangeCount } = store.feature(dcbFeature)
   const scheduler = store.searchScheduler
   const { conflicts, slowChecks, retries } = appends

@@ -3,15 +3,34 @@ import {
   type PersistentStreamSummary,
   streamFeature
 } from '../../../src/eventstore/index.js'
-import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
+import { counter, gauge, type Measurement, maxGauge } from '../../../src/kernel/index.js'
 
 /** Yields the persistent stream metrics of a context. Only the leader reports them, so that each series appears once per cluster. */
-export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
+export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
+  const tags = { context: store.name }
   const streams = store.feature(streamFeature)
   const { isLeader, counts } = streams.deliveries
-  const statuses = isLeader ? streams.statuses() : []
-  if (statuses.length === 0) return
-  yield gauge('myelin.streams.defined', 'Persistent streams', statuses.length, tags)
+  if (!isLeader) return
+  let defined = 0
+  for (const { id, clients, failingSegments, lag } of streams.totals()) {
+    defined++
+    const ofStream = { ...tags, stream: id }
+    yield gauge('myelin.streams.clients', 'Clients connected to a persistent stream', clients, ofStream)
+    yield gauge(
+      'myelin.streams.segments.failing',
+      'Segments of a persistent stream whose client reports an error',
+      failingSegments,
+      ofStream
+    )
+    yield maxGauge(
+      'myelin.streams.lag',
+      'Number of events by which the slowest segment of a persistent stream is behind',
+      lag,
+      ofStream
+    )
+  }
+  if (defined === 0) return
+  yield gauge('myelin.streams.defined', 'Persistent streams', defined, tags)
   yield counter('myelin.streams.events', 'Events sent on persistent streams', counts.events, tags)
   yield counter('myelin.streams.segments.opened', 'Segment leases granted to clients', counts.opened, tags)
   yield counter(
@@ -26,22 +45,6 @@ export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measur
     counts.failedWrites,
     tags
   )
-  for (const { id, clients, segments } of statuses) {
-    const ofStream = { ...tags, stream: id }
-    const failing = segments.filter(({ error }) => error !== '').length
-    yield gauge('myelin.streams.clients', 'Clients connected to a persistent stream', clients, ofStream)
-    yield gauge(
-      'myelin.streams.segments.failing',
-      'Segments whose client reports an error',
-      failing,
-      ofStream
-    )
-    for (const { segment, lag } of segments)
-      yield gauge('myelin.streams.lag', 'Number of events by which a segment is behind the head', lag, {
-        ...ofStream,
-        segment: String(segment)
-      })
-  }
 }
 
 /** Limits on the size of the statistics, which nodes exchange every second. */

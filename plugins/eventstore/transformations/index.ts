@@ -5,7 +5,7 @@ import {
   type TransformationSummary,
   transformationFeature
 } from '../../../src/eventstore/index.js'
-import { gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
+import { gauge, type Measurement } from '../../../src/kernel/index.js'
 import { GrpcService } from '../../../src/wire/grpc/index.js'
 import type { FeatureSetup } from '../service-options.js'
 import { transformationService } from './transformation-service.js'
@@ -38,7 +38,8 @@ async function summarize(stores: readonly ContextStore[]): Promise<Transformatio
 }
 
 /** Yields the transformation metrics of a context, unless it has never had a transformation. */
-function* transformationMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
+function* transformationMetrics(store: ContextStore): Iterable<Measurement> {
+  const tags = { context: store.name }
   const { newest, appliedCount, eventsLeft, oldContent, obstacle } =
     store.feature(transformationFeature).progress
   if (newest === undefined) return

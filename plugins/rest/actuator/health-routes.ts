@@ -1,15 +1,23 @@
 import { Type } from '../../../src/api/index.js'
 import {
-  coalesced,
   type Health,
   type HealthCheck,
   type HealthStatus,
   reasonOf,
-  systemClock
+  systemClock,
+  TIMED_OUT,
+  withTimeout
 } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRequest, type HttpRoute } from '../../../src/wire/index.js'
 import type { RestOptions } from '../rest-options.js'
 import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
+import { HealthDetails } from './health-details.js'
+import { sharedRounds } from './shared-rounds.js'
+import type { TimeSlice } from './time-slice.js'
+import { type Viewer, viewerOf } from './viewer.js'
+
+/** Requests share their runs of the checks, so a check that never finished would block all later requests. */
+const CHECK_TIMEOUT_MS = 30_000
 
 /** Health statuses, most severe first. */
 const SEVERITY: readonly HealthStatus[] = ['DOWN', 'OUT_OF_SERVICE', 'WARN', 'UP', 'UNKNOWN']
@@ -38,14 +46,26 @@ const COMPONENT_RESPONSES = { 200: describeActuatorResponse('Healthy', Component
 /** Returns the routes of `/actuator/health`: the node as a whole, each component, and the probes. */
 export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
   const { basePath, showsDetails, probes, healthCode } = options
-  const checks = options.checks.map(shared).sort((a, b) => (a.name < b.name ? -1 : 1))
-  const findCheck = (component: string) => checks.find(({ name }) => name === component)
-  const respond = (request: Pick<HttpRequest, 'headers' | 'rights'>, health: Health, always = {}) => {
-    const isDetailed =
-      showsDetails === 'always' || (showsDetails === 'when-authorized' && request.rights.isIdentified)
-    const json = { ...(isDetailed ? health : { status: health.status }), ...always }
-    return { status: healthCode(health.status), type: actuatorMediaType(request), json }
+  const responder = (
+    checks: readonly HealthCheck[],
+    render: (components: readonly Component[], viewer: Viewer | undefined) => Rendered
+  ) => {
+    const round = sharedRounds<Component[], Rendered>(slice => runChecks(checks, slice))
+    return async (request: Pick<HttpRequest, 'headers' | 'rights'>) => {
+      const isDetailed =
+        showsDetails === 'always' || (showsDetails === 'when-authorized' && request.rights.isIdentified)
+      const viewer = isDetailed ? viewerOf(request.rights) : undefined
+      const { status, body } = await round(viewer?.key ?? '', components => render(components, viewer))
+      return { status: healthCode(status), type: actuatorMediaType(request), body }
+    }
   }
+  const componentResponder = (check: HealthCheck) =>
+    responder([check], ([component], viewer) => ({
+      status: component!.status,
+      body: Buffer.from(componentJson(component!, viewer))
+    }))
+  const checks = [...options.checks].sort((a, b) => (a.name < b.name ? -1 : 1))
+  const responders = new Map(checks.map(check => [check.name, componentResponder(check)]))
   return [
     defineRoute({
       ...ACTUATOR_ROUTE_DEFAULTS,
@@ -58,14 +78,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
         ),
         503: UNHEALTHY
       },
-      async handle(request) {
-        const results = await Promise.all(
-          checks.map(async check => [check.name, await runCheck(check)] as const)
-        )
-        const worst = SEVERITY.find(status => results.some(([, health]) => health.status === status))
-        const health = { status: worst ?? 'UNKNOWN', components: Object.fromEntries(results) }
-        return respond(request, health, probes ? { groups: Object.keys(PROBES) } : {})
-      }
+      handle: responder(checks, (components, viewer) => nodeHealth(components, viewer, probes))
     }),
     defineRoute({
       ...ACTUATOR_ROUTE_DEFAULTS,
@@ -73,10 +86,10 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
       summary: 'Get the health of one component',
       params: Type.Object({ component: Type.String({ description: 'Component name', examples: ['raft'] }) }),
       responses: COMPONENT_RESPONSES,
-      async handle(request) {
-        const check = findCheck(request.params.component)
-        if (check === undefined) throw new BadRequest('No such health component', 404)
-        return respond(request, await runCheck(check))
+      handle(request) {
+        const respond = responders.get(request.params.component)
+        if (respond === undefined) throw new BadRequest('No such health component', 404)
+        return respond(request)
       }
     }),
     ...(probes ? Object.entries(PROBES) : []).map(([probe, component]) =>
@@ -85,26 +98,70 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
         path: `${basePath}/health/${probe}`,
         summary: `Get the result of the ${probe} probe`,
         responses: COMPONENT_RESPONSES,
-        async handle(request) {
-          const check = findCheck(component)
-          return respond(request, check === undefined ? { status: 'UNKNOWN' } : await runCheck(check))
-        }
+        handle:
+          responders.get(component) ??
+          componentResponder({ name: component, check: () => ({ status: 'UNKNOWN' }) })
       })
     )
   ]
 }
 
-/** Makes concurrent requests share one run of a check, because the health routes need no credentials and could be flooded. */
-function shared(check: HealthCheck): HealthCheck {
-  return { name: check.name, check: coalesced(systemClock, () => check.check()) }
+/** The result of a check, with its details already bounded. */
+interface Component {
+  readonly name: string
+  readonly status: HealthStatus
+  readonly details?: HealthDetails | undefined
 }
 
-/** Runs a check. If the check throws, its component is reported as DOWN and the request does not fail. */
+interface Rendered {
+  readonly status: HealthStatus
+  readonly body: Buffer
+}
+
+async function runChecks(checks: readonly HealthCheck[], slice: TimeSlice): Promise<Component[]> {
+  const running: Promise<Health>[] = []
+  await slice.forEach(checks, check => running.push(runCheck(check)))
+  const components: Component[] = []
+  for (const [index, { name }] of checks.entries()) {
+    const { status, details } = await running[index]!
+    if (slice.isOver) await slice.next()
+    components.push({ name, status, details: details && (await HealthDetails.of(name, details, slice)) })
+  }
+  return components
+}
+
+/** Runs a check. If the check throws or hangs, its component is reported as DOWN and the request does not fail. */
 async function runCheck(check: HealthCheck): Promise<Health> {
   try {
-    const { status, details } = await check.check()
-    return { status, ...(details && { details }) }
+    const health = await withTimeout({ clock: systemClock, timeoutMs: CHECK_TIMEOUT_MS }, () => check.check())
+    if (health !== TIMED_OUT) return health
+    return {
+      status: 'DOWN',
+      details: { error: `The check did not finish within ${CHECK_TIMEOUT_MS / 1000} s` }
+    }
   } catch (error) {
     return { status: 'DOWN', details: { error: reasonOf(error) } }
   }
+}
+
+/** Renders one component. Without a viewer, the details are left out. */
+function componentJson({ status, details }: Component, viewer: Viewer | undefined): string {
+  const json = viewer && details?.json(viewer)
+  return `{"status":${JSON.stringify(status)}${json === undefined ? '' : `,"details":${json}`}}`
+}
+
+/** Renders the health of the node. Without a viewer, the components are left out. */
+function nodeHealth(
+  components: readonly Component[],
+  viewer: Viewer | undefined,
+  hasProbes: boolean
+): Rendered {
+  const status = SEVERITY.find(worst => components.some(({ status }) => status === worst)) ?? 'UNKNOWN'
+  const members = [`"status":"${status}"`]
+  if (viewer !== undefined) {
+    const listed = components.map(one => `${JSON.stringify(one.name)}:${componentJson(one, viewer)}`)
+    members.push(`"components":{${listed.join(',')}}`)
+  }
+  if (hasProbes) members.push(`"groups":${JSON.stringify(Object.keys(PROBES))}`)
+  return { status, body: Buffer.from(`{${members.join(',')}}`) }
 }

@@ -1,30 +1,25 @@
 import { MetricJson, MetricNames, Type } from '../../../src/api/index.js'
-import {
-  coalesced,
-  type Logger,
-  type LoggerControl,
-  type Measurement,
-  type MetricsSource,
-  systemClock
-} from '../../../src/kernel/index.js'
-import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { groupBy, type LoggerControl, type Measurement } from '../../../src/kernel/index.js'
+import { BadRequest, type CallRights, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
-import { inBatches } from './in-batches.js'
 import { metricJson, percentileJson } from './metric-json.js'
 import { hasPercentiles, PERCENTILE_SUFFIX, QUANTILES } from './percentiles.js'
-import { prometheusLines } from './prometheus-text.js'
+import { prometheusLines, prometheusName } from './prometheus-text.js'
+import { type Metrics, Scrape, type ScrapeOptions } from './scrape.js'
+import { sharedRounds } from './shared-rounds.js'
+import type { TimeSlice } from './time-slice.js'
+import { viewerOf } from './viewer.js'
 
-export interface MetricsRoutesOptions {
+const CHUNK_LENGTH = 64 * 1024
+
+export interface MetricsRoutesOptions extends ScrapeOptions {
   readonly basePath: string
-  readonly sources: readonly MetricsSource[]
-  /** Added to every metric as the tag `axonserver`. */
-  readonly nodeName: string
   readonly logging: Pick<LoggerControl, 'logger'>
 }
 
 /** Returns the routes of `/actuator/metrics`. Concurrent requests share one collection of the metrics. */
 export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
-  const collected = coalesced(systemClock, () => collect(options), { isSerial: true })
+  const respond = scrapes(options)
   return [
     defineRoute({
       ...ACTUATOR_ROUTE_DEFAULTS,
@@ -32,8 +27,10 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
       summary: 'List the metrics of this node',
       responses: { 200: describeActuatorResponse('The metric names', MetricNames) },
       async handle(request) {
-        const names = [...new Set((await collected()).flatMap(namesOf))].sort()
-        return { type: actuatorMediaType(request), json: { names } }
+        const body = await respond(request.rights, 'names', metrics =>
+          JSON.stringify({ names: [...metrics.values()].flatMap(([first]) => namesOf(first!)).sort() })
+        )
+        return { type: actuatorMediaType(request), body: body! }
       }
     }),
     defineRoute({
@@ -50,9 +47,13 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
       }),
       responses: { 200: describeActuatorResponse('The sum over the matching series', MetricJson) },
       async handle(request) {
-        const json = meter(await collected(), request.params.name, parseTags(request.query.tag))
-        if (json === undefined) throw new BadRequest('No metric has this name and these tags', 404)
-        return { type: actuatorMediaType(request), body: Buffer.from(json) }
+        const { name } = request.params
+        const tags = parseTags(request.query.tag)
+        const body = await respond(request.rights, JSON.stringify([name, tags]), metrics =>
+          meter(metrics, name, tags)
+        )
+        if (body === undefined) throw new BadRequest('No metric has this name and these tags', 404)
+        return { type: actuatorMediaType(request), body }
       }
     })
   ]
@@ -60,7 +61,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
 
 /** Returns the route of `/actuator/prometheus`. Concurrent requests share one scrape. */
 export function prometheusRoute(options: MetricsRoutesOptions): HttpRoute {
-  const text = coalesced(systemClock, () => scrape(options), { isSerial: true })
+  const respond = scrapes(options)
   return defineRoute({
     ...ACTUATOR_ROUTE_DEFAULTS,
     path: `${options.basePath}/prometheus`,
@@ -72,7 +73,10 @@ export function prometheusRoute(options: MetricsRoutesOptions): HttpRoute {
         schema: Type.String({ examples: ['process_uptime_seconds{axonserver="node-1"} 12.5\n'] })
       }
     },
-    handle: async () => ({ type: 'text/plain; version=0.0.4; charset=utf-8', body: await text() })
+    handle: async ({ rights }) => ({
+      type: 'text/plain; version=0.0.4; charset=utf-8',
+      body: (await respond(rights, 'text', prometheusText))!
+    })
   })
 }
 
@@ -84,13 +88,13 @@ function namesOf(measurement: Measurement): string[] {
 type TagFilter = readonly (readonly [key: string, value: string])[]
 
 /** Returns the JSON of a metric, or undefined if no metric has this name and these tags. */
-function meter(all: readonly Measurement[], name: string, tags: TagFilter): string | undefined {
-  const named = all.filter(measurement => measurement.name === name)
+function meter(metrics: Metrics, name: string, tags: TagFilter): string | undefined {
+  const named = metrics.get(name) ?? []
   if (named.length > 0 || !name.endsWith(PERCENTILE_SUFFIX)) {
     const matching = filterByTags(named, tags)
     return matching.length === 0 ? undefined : metricJson(matching)
   }
-  const timers = all.filter(timer => hasPercentiles(timer) && timer.name + PERCENTILE_SUFFIX === name)
+  const timers = (metrics.get(name.slice(0, -PERCENTILE_SUFFIX.length)) ?? []).filter(hasPercentiles)
   const phi = tags.find(([key]) => key === 'phi')?.[1]
   const otherTags = tags.filter(([key]) => key !== 'phi')
   const matching = filterByTags(timers, otherTags)
@@ -102,30 +106,36 @@ function filterByTags(measurements: readonly Measurement[], tags: TagFilter): Me
   return measurements.filter(measurement => tags.every(([key, value]) => measurement.tags?.[key] === value))
 }
 
-async function scrape(options: MetricsRoutesOptions): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  for await (const lines of inBatches(prometheusLines(await collect(options))))
-    chunks.push(Buffer.from(lines.join('')))
-  return Buffer.concat(chunks)
-}
-
-async function collect({ sources, nodeName, logging }: MetricsRoutesOptions): Promise<Measurement[]> {
-  let all: Measurement[] = []
-  for (const source of sources) all = all.concat(await read(source, nodeName, logging.logger))
-  return all
-}
-
-/** Reads the measurements of one source. A failing source is logged and skipped, so that the other metrics remain available. */
-async function read(source: MetricsSource, axonserver: string, log: Logger): Promise<Measurement[]> {
-  try {
-    const all: Measurement[] = []
-    for await (const batch of inBatches(source.measurements()))
-      for (const one of batch) all.push({ ...one, tags: Object.assign({}, one.tags, { axonserver }) })
-    return all
-  } catch (error) {
-    log.error({ error }, 'failed to read a metrics source')
-    return []
+/** Returns a function that renders a response from the metrics that the caller may see. `what` identifies the response. */
+function scrapes(options: MetricsRoutesOptions) {
+  const round = sharedRounds<Scrape, Buffer | undefined>(slice =>
+    Scrape.collect(options, options.logging.logger, slice)
+  )
+  return (
+    rights: CallRights,
+    what: string,
+    render: (metrics: Metrics, slice: TimeSlice) => string | undefined | Promise<Buffer>
+  ) => {
+    const viewer = viewerOf(rights)
+    return round(`${viewer.key} ${what}`, async (scrape, slice) => {
+      const body = await render(await scrape.visibleTo(viewer, slice), slice)
+      return typeof body === 'string' ? Buffer.from(body) : body
+    })
   }
+}
+
+async function prometheusText(metrics: Metrics, slice: TimeSlice): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let text = ''
+  // Different names may become the same name in Prometheus, which accepts only one heading per name.
+  for (const alike of groupBy(metrics.values(), ([first]) => prometheusName(first!)).values())
+    await slice.forEach(prometheusLines(alike.flat()), lines => {
+      text += lines
+      if (text.length < CHUNK_LENGTH) return
+      chunks.push(Buffer.from(text))
+      text = ''
+    })
+  return Buffer.concat([...chunks, Buffer.from(text)])
 }
 
 function parseTags(tags: readonly string[] = []): TagFilter {

@@ -1,6 +1,8 @@
 import { BUCKET_BOUNDS_MS, groupBy, type Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, percentilesSeconds, QUANTILES } from './percentiles.js'
 
+const BUCKET_BOUNDS = BUCKET_BOUNDS_MS.map(boundMs => String(boundMs / 1000))
+
 /**
  * Renders measurements in the Prometheus text exposition format 0.0.4. This is a generator so that the caller can yield to the event loop;
  * `prom-client` renders all series in one tick, which would delay heartbeats.
@@ -9,44 +11,49 @@ export function* prometheusLines(measurements: readonly Measurement[]): Iterable
   for (const [name, family] of groupBy(measurements, prometheusName)) yield* lines(name, family)
 }
 
-function lines(name: string, family: readonly Measurement[]): string[] {
+function* lines(name: string, family: readonly Measurement[]): Iterable<string> {
   const { kind, description } = family[0]!
-  if (kind === 'histogram')
-    return [head(name, kind, description), ...family.flatMap(one => buckets(name, one))]
-  if (kind !== 'timer') {
-    return [
-      head(name, kind, description),
-      ...family.map(measurement => sample(name, measurement, measurement.value))
-    ]
+  yield head(name, kind === 'timer' ? 'summary' : kind, description)
+  for (const measurement of family) {
+    const pairs = labelPairs(measurement)
+    if (kind === 'histogram') yield buckets(name, pairs, measurement) + totals(name, pairs, measurement)
+    else if (kind === 'timer') yield quantiles(name, pairs, measurement) + totals(name, pairs, measurement)
+    else yield sample(name, pairs, measurement.value)
   }
-  return [
-    head(name, 'summary', description),
-    ...family.flatMap(timer => [
-      ...quantiles(name, timer),
-      sample(`${name}_count`, timer, timer.value),
-      sample(`${name}_sum`, timer, timer.totalSeconds ?? 0)
-    ]),
-    head(`${name}_max`, 'gauge', `${description} (maximum)`),
-    ...family.map(timer => sample(`${name}_max`, timer, timer.maxSeconds ?? 0))
-  ]
+  if (kind !== 'timer') return
+  yield head(`${name}_max`, 'gauge', `${description} (maximum)`)
+  for (const timer of family) yield sample(`${name}_max`, labelPairs(timer), timer.maxSeconds ?? 0)
 }
 
-function buckets(name: string, histogram: Measurement): string[] {
-  const bucket = (le: number, count: number) =>
-    sample(`${name}_bucket`, { ...histogram, tags: { le: number(le), ...histogram.tags } }, count)
-  return [
-    ...(histogram.buckets ?? []).map((count, index) => bucket(BUCKET_BOUNDS_MS[index]! / 1000, count)),
-    bucket(Number.POSITIVE_INFINITY, histogram.value),
-    sample(`${name}_count`, histogram, histogram.value),
-    sample(`${name}_sum`, histogram, histogram.totalSeconds ?? 0)
-  ]
+function buckets(name: string, pairs: readonly string[], { buckets = [], value }: Measurement): string {
+  const sampleAt = samplesBy(`${name}_bucket`, pairs, 'le')
+  const finite = buckets.map((count, index) => sampleAt(BUCKET_BOUNDS[index]!, count))
+  return finite.join('') + sampleAt('+Inf', value)
 }
 
-function quantiles(name: string, timer: Measurement): string[] {
-  if (!hasPercentiles(timer)) return []
-  return percentilesSeconds([timer]).map((seconds, index) =>
-    sample(name, { ...timer, tags: { quantile: QUANTILES[index]!, ...timer.tags } }, seconds)
-  )
+function quantiles(name: string, pairs: readonly string[], timer: Measurement): string {
+  if (!hasPercentiles(timer)) return ''
+  const sampleAt = samplesBy(name, pairs, 'quantile')
+  return percentilesSeconds([timer])
+    .map((seconds, index) => sampleAt(QUANTILES[index]!, seconds))
+    .join('')
+}
+
+function totals(name: string, pairs: readonly string[], { value, totalSeconds = 0 }: Measurement): string {
+  return sample(`${name}_count`, pairs, value) + sample(`${name}_sum`, pairs, totalSeconds)
+}
+
+/** Returns a function that renders a sample with one more label, in its alphabetical position. */
+function samplesBy(name: string, pairs: readonly string[], label: string) {
+  const before = pairs
+    .filter(pair => pair < label)
+    .map(pair => `${pair},`)
+    .join('')
+  const after = pairs
+    .filter(pair => pair >= label)
+    .map(pair => `,${pair}`)
+    .join('')
+  return (text: string, value: number) => `${name}{${before}${label}="${text}"${after}} ${number(value)}\n`
 }
 
 function head(name: string, type: string, description: string): string {
@@ -54,11 +61,12 @@ function head(name: string, type: string, description: string): string {
   return `# HELP ${name} ${text}\n# TYPE ${name} ${type}\n`
 }
 
-function sample(name: string, measurement: Measurement, value: number): string {
-  return `${name}${labels(measurement)} ${number(value)}\n`
+function sample(name: string, pairs: readonly string[], value: number): string {
+  return `${name}${pairs.length === 0 ? '' : `{${pairs.join(',')}}`} ${number(value)}\n`
 }
 
-function prometheusName({ name, kind, unit }: Measurement): string {
+/** Returns the name of a metric in Prometheus. */
+export function prometheusName({ name, kind, unit }: Pick<Measurement, 'name' | 'kind' | 'unit'>): string {
   let result = name.replace(/[^a-zA-Z0-9_:]/g, '_').replace(/^(?=\d)/, '_')
   const baseUnit = kind === 'timer' ? 'seconds' : unit
   if (baseUnit !== undefined) result = withSuffix(result, `_${baseUnit}`)
@@ -69,11 +77,10 @@ function withSuffix(name: string, suffix: string): string {
   return name.endsWith(suffix) ? name : name + suffix
 }
 
-function labels({ tags }: Measurement): string {
-  const pairs = Object.entries(tags ?? {})
+function labelPairs({ tags }: Measurement): string[] {
+  return Object.entries(tags ?? {})
     .sort(([one], [other]) => (one < other ? -1 : 1))
     .map(([key, value]) => `${labelName(key)}="${quoted(value)}"`)
-  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
 }
 
 function labelName(key: string): string {

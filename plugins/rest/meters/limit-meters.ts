@@ -1,14 +1,14 @@
-import { counter, type Measurement, type Tags } from '../../../src/kernel/index.js'
+import { counter, type Measurement } from '../../../src/kernel/index.js'
 
 /** The metrics of `RequestLimits` for one port. */
 export class LimitMeters {
   /** Number of requests that hit each limit. The keys are metric labels; `strangerBody` is the limit on unauthenticated bodies. */
   readonly limited = { strangerBody: 0, bodies: 0, pipelining: 0, flood: 0 };
 
-  *measurements(tags: Tags): Iterable<Measurement> {
+  *measurements(port: string): Iterable<Measurement> {
     for (const [limit, count] of Object.entries(this.limited))
       yield counter('myelin.http.limited', 'Requests rejected or delayed by a limit', count, {
-        ...tags,
+        port,
         limit
       })
   }

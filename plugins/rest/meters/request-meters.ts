@@ -1,7 +1,9 @@
-import { type Clock, DurationTimer, type MetricsSource, type Tags, timer } from '../../../src/kernel/index.js'
+import { type Clock, DurationTimer, type MetricsSource, timer } from '../../../src/kernel/index.js'
 
 interface Route {
-  readonly tags: Tags
+  readonly method: string
+  readonly uri: string
+  readonly status: number
   readonly durations: DurationTimer
 }
 
@@ -22,8 +24,7 @@ export class RequestMeters implements MetricsSource {
     let route = this.#routes.get(key)
     if (route === undefined) {
       if (this.#routes.size >= ROUTES_MAX) return
-      const tags = { method, uri, status: String(status), outcome: outcomeOf(status), exception: 'None' }
-      route = { tags, durations: new DurationTimer(this.clock, WINDOW_MS) }
+      route = { method, uri, status, durations: new DurationTimer(this.clock, WINDOW_MS) }
       this.#routes.set(key, route)
     }
     route.durations.record(durationMs)
@@ -31,7 +32,8 @@ export class RequestMeters implements MetricsSource {
 
   /** Reports the request timers. Percentiles are omitted, because this metric has never included them. */
   *measurements() {
-    for (const { tags, durations } of this.#routes.values()) {
+    for (const { method, uri, status, durations } of this.#routes.values()) {
+      const tags = { method, uri, status: String(status), outcome: outcomeOf(status), exception: 'None' }
       const { durations: _, ...measurement } = timer('http.server.requests', 'HTTP requests', durations, tags)
       yield measurement
     }

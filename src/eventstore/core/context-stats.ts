@@ -1,9 +1,10 @@
-import { type Clock, DurationTimer, defaultNumber, RateMeter } from '../../kernel/index.js'
+import { type Clock, DurationHistogram, DurationTimer, defaultNumber, RateMeter } from '../../kernel/index.js'
 
 /** Statistics for one kind of operation: rate, latency, error count, and the number in flight. */
 export class OperationStats {
   readonly rate: RateMeter
   readonly timer: DurationTimer
+  readonly histogram = new DurationHistogram()
   errors = 0
   active = 0
 
@@ -51,7 +52,9 @@ export class OperationStats {
 
   #finish(startedMs: number): void {
     this.active--
-    this.timer.record(this.clock.monotonicMs() - startedMs)
+    const durationMs = this.clock.monotonicMs() - startedMs
+    this.timer.record(durationMs)
+    this.histogram.record(durationMs)
   }
 }
 

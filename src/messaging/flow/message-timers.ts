@@ -21,10 +21,12 @@ const KEY_CHARACTERS_MAX = 2048
 
 /**
  * Holds one timer per context, message name, caller and handler. Every new client process has a new client id, so the table is bounded:
- * when it is full, the oldest timer is evicted.
+ * when it is full, the context with the most timers loses its oldest, so that no context can evict the timers of a smaller one.
  */
 export class MessageTimers {
   readonly #timers = new Map<string, MessageTimer>()
+  /** The keys of each context's timers, oldest first. */
+  readonly #keys = new Map<string, Set<string>>()
   #evicted = 0
 
   constructor(private readonly max = TIMERS_MAX) {}
@@ -57,14 +59,16 @@ export class MessageTimers {
   }
 
   removeContext(context: string): void {
-    for (const [key, timer] of this.#timers) if (timer.context === context) this.#timers.delete(key)
+    for (const key of this.#keys.get(context) ?? []) this.#timers.delete(key)
+    this.#keys.delete(context)
   }
 
   /** Removes the timers in which a client is the caller or the handler. */
   removeClient(context: string, clientId: string): void {
-    for (const [key, timer] of this.#timers) {
-      if (timer.context === context && (timer.source === clientId || timer.target === clientId))
-        this.#timers.delete(key)
+    const keys = this.#keys.get(context) ?? new Set<string>()
+    for (const key of keys) {
+      const { source, target } = this.#timers.get(key)!
+      if (source === clientId || target === clientId) this.#remove(keys, key)
     }
   }
 
@@ -77,12 +81,20 @@ export class MessageTimers {
     const durations = new DurationWindow()
     const timer = { context, request, source, target, count: 0, errors: 0, totalMs: 0, durations }
     this.#timers.set(key, timer)
+    this.#keys.set(context, (this.#keys.get(context) ?? new Set<string>()).add(key))
     return timer
   }
 
   #evictOldest(): void {
-    const [oldest] = this.#timers.keys()
-    this.#timers.delete(oldest!)
+    let largest = new Set<string>()
+    for (const keys of this.#keys.values()) if (keys.size > largest.size) largest = keys
+    const [oldest] = largest
+    this.#remove(largest, oldest!)
     this.#evicted++
+  }
+
+  #remove(keys: Set<string>, key: string): void {
+    keys.delete(key)
+    this.#timers.delete(key)
   }
 }

@@ -61,6 +61,11 @@ export class EventProcessors {
     return { statuses, silent }
   }
 
+  /** Returns the reports of the clients that are connected to this node. */
+  localReports(): Iterable<ProcessorReport> {
+    return this.infos.all()
+  }
+
   /** Returns the event processors that a component runs. Each status lists all instances, including those in other components. */
   async ofComponent(component: string): Promise<ProcessorStatus[]> {
     const all = await this.list()

@@ -1,3 +1,4 @@
+import type { DurationHistogram } from '../../kernel/index.js'
 import { StorageFullError } from '../storage-errors.js'
 import { BLOCK_BYTES, BlockWriter, encodedBytesMax } from './block-format.js'
 import { GroupIndex } from './group-index.js'
@@ -49,11 +50,15 @@ export class JournalWriter {
   ) {
     this.#reserve = new ReserveFile(options)
     this.#manifests = new ManifestWriter(dependencies.groups)
-    this.#policy = new SyncPolicy(options.quickSync)
+    this.#policy = new SyncPolicy(options.quickSync, options.clock)
   }
 
   get syncsInLoop(): number {
     return this.#policy.syncsInLoop
+  }
+
+  get syncDurations(): DurationHistogram {
+    return this.#policy.durations
   }
 
   get lastSerial(): number {

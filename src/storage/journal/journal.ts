@@ -73,12 +73,13 @@ export class Journal implements LogStorage {
   get stats(): LogStorageStats {
     let liveBytes = 0
     for (const group of this.#groups.values()) liveBytes += group.entryBytes
-    const { syncs, syncsInLoop, writtenBytes } = this.#writer
+    const { syncs, syncsInLoop, syncDurations, writtenBytes } = this.#writer
     return {
       liveBytes,
       batches: this.#batches,
       syncs,
       syncsInLoop,
+      syncDurations,
       writtenBytes,
       queuedBytes: this.#queue.bytes,
       fileBytes: this.#files.bytesFrom(0),

@@ -1,3 +1,4 @@
+import { type Clock, DurationHistogram, systemClock } from '../../kernel/index.js'
 import type { OpenFile } from '../file-system.js'
 
 /** Options for fsyncing small writes directly on the event loop. */
@@ -23,20 +24,30 @@ const COOLDOWN_MS_MAX = 60_000
  */
 export class SyncPolicy {
   syncsInLoop = 0
+  /** The latency of the fsyncs, including any wait for the thread pool. */
+  readonly durations = new DurationHistogram()
   #cooldownUntilMs = Number.NEGATIVE_INFINITY
   #consecutiveSlowSyncs = 0
 
-  constructor(private readonly quick: InlineSyncOptions | undefined) {}
+  constructor(
+    private readonly quick: InlineSyncOptions | undefined,
+    private readonly clock: Pick<Clock, 'monotonicMs'> = systemClock
+  ) {}
 
   async sync(file: OpenFile, bytes: number): Promise<void> {
     const { quick } = this
-    if (quick === undefined || bytes > QUICK_BYTES_MAX || quick.now() < this.#cooldownUntilMs)
-      return file.sync()
+    if (quick === undefined || bytes > QUICK_BYTES_MAX || quick.now() < this.#cooldownUntilMs) {
+      const startMs = this.clock.monotonicMs()
+      await file.sync()
+      return this.durations.record(this.clock.monotonicMs() - startMs)
+    }
     await quick.afterSends()
     const startMs = quick.now()
     file.syncNow()
     this.syncsInLoop++
-    this.#updateCooldown(startMs, quick.now(), quick.limitMs)
+    const endMs = quick.now()
+    this.durations.record(endMs - startMs)
+    this.#updateCooldown(startMs, endMs, quick.limitMs)
   }
 
   #updateCooldown(startMs: number, endMs: number, limitMs: number): void {

@@ -33,6 +33,16 @@ t.test('a full timer table evicts its oldest timer', async t => {
   t.equal(table.evicted, 1)
 })
 
+t.test('a context cannot evict the timers of a smaller one', async t => {
+  const table = new MessageTimers(4)
+  table.record('quiet', 'order', 'caller', 'handler', 1)
+  for (let name = 0; name < 10; name++) table.record('noisy', `order ${name}`, 'caller', 'handler', 1)
+  t.same(
+    [...table.values()].map(({ context }) => context),
+    ['quiet', 'noisy', 'noisy', 'noisy']
+  )
+})
+
 t.test('removing a client removes its timers', async t => {
   const table = new MessageTimers()
   table.record('default', 'order', 'a', 'h', 1)

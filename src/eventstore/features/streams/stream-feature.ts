@@ -19,7 +19,7 @@ import {
   StreamKeyKind,
   StreamState
 } from './stream-state.js'
-import { type StreamStatus, streamStatuses } from './stream-status.js'
+import { type StreamStatus, type StreamTotals, streamStatuses, streamTotals } from './stream-status.js'
 import type { PersistentStreamSummary } from './stream-summary.js'
 
 /** The initial position that the Java connector sends to request only new events. */
@@ -109,6 +109,11 @@ export class StreamApi {
   /** Returns the status of all streams, sorted by id, without a read barrier. Only the leader has client information. */
   statuses(): StreamStatus[] {
     return streamStatuses(this.store, this.state.current, this.deliveries)
+  }
+
+  /** Like `statuses`, but cheaper: the streams are not sorted, and their segments are not listed. */
+  totals(): Iterable<StreamTotals> {
+    return streamTotals(this.store, this.state.current, this.deliveries)
   }
 
   async propose(change: StreamChange): Promise<boolean> {

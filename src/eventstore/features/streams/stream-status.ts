@@ -1,5 +1,6 @@
 import type { ApiServices } from '../../core/feature.js'
 import type { DeliveryManager } from './delivery/delivery-manager.js'
+import type { StreamDelivery } from './delivery/stream-delivery.js'
 import type { StreamDefinition } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 import type { SegmentStatus } from './stream-summary.js'
@@ -21,13 +22,51 @@ export function streamStatuses(
   return records.map(({ id, definition, generation, positions, errors }) => {
     const delivery = deliveries.get(id)
     const segments = positions.map((position, segment) => {
-      const found = delivery?.leases.get(segment)
-      const lease = found?.generation === generation ? found : undefined
-      const passed = Math.max(lease?.processedToken ?? position, store.firstToken() - 1)
+      const lease = currentLease(delivery, segment, generation)
       const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
-      const lag = Math.max(0, store.lastToken() - passed)
+      const lag = lagAfter(store, lease?.processedToken ?? position)
       return { segment, position, lag, clientId, error: errors[segment] ?? '' }
     })
     return { id, ...definition, clients: delivery?.clients ?? 0, segments }
   })
+}
+
+/** The totals of one persistent stream over its segments. */
+export interface StreamTotals {
+  readonly id: string
+  readonly clients: number
+  readonly failingSegments: number
+  /** The lag of the slowest segment, in events. */
+  readonly lag: number
+}
+
+/** Yields the totals of every stream. Unlike `streamStatuses`, this allocates nothing per segment. */
+export function* streamTotals(
+  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
+  state: StreamState,
+  deliveries: Pick<DeliveryManager, 'get'>
+): Iterable<StreamTotals> {
+  for (const { id, generation, positions, errors } of state.records.values()) {
+    const delivery = deliveries.get(id)
+    let slowest = Number.POSITIVE_INFINITY
+    let failingSegments = 0
+    for (let segment = 0; segment < positions.length; segment++) {
+      slowest = Math.min(
+        slowest,
+        currentLease(delivery, segment, generation)?.processedToken ?? positions[segment]!
+      )
+      if (errors[segment]) failingSegments++
+    }
+    yield { id, clients: delivery?.clients ?? 0, failingSegments, lag: lagAfter(store, slowest) }
+  }
+}
+
+function currentLease(delivery: StreamDelivery | undefined, segment: number, generation: number) {
+  const lease = delivery?.leases.get(segment)
+  return lease?.generation === generation ? lease : undefined
+}
+
+/** Returns the number of stored events after a token. */
+function lagAfter(store: Pick<ApiServices, 'firstToken' | 'lastToken'>, token: number): number {
+  return Math.max(0, store.lastToken() - Math.max(token, store.firstToken() - 1))
 }

@@ -359,6 +359,18 @@ export const MYELIN_PROPERTIES = [
       'Percentage of time that a backup may spend working while the node is busy. On an idle node, backups are barely throttled.',
       { min: 1, max: 100 }
     ),
+    int(
+      '.metrics.series-max',
+      1000,
+      'Maximum number of series per metric and context whose labels clients choose, such as stream ids and message names. Further series are added to one with the label `overflow="true"`.',
+      { min: 0 }
+    ),
+    dataSize(
+      '.metrics.size-max',
+      '8MB',
+      'Maximum total size, in `/actuator/prometheus`, of the series whose labels clients choose. The contexts share it fairly, and none gets more than a quarter.',
+      { min: 0 }
+    ),
     choice(
       '.storage.engine',
       ['auto', 'rocksdb', 'harperfast', 'classic-level'],

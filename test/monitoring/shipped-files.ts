@@ -1,0 +1,43 @@
+import { readFileSync } from 'node:fs'
+import { parse } from 'yaml'
+
+export const root = new URL('../../../', import.meta.url)
+
+export function readShipped(path: string): string {
+  return readFileSync(new URL(path, root), 'utf8')
+}
+
+interface AlertRule {
+  readonly alert: string
+  readonly expr: string
+  readonly annotations: { readonly runbook: string }
+}
+
+export function alertRules(): AlertRule[] {
+  const { groups } = parse(readShipped('deploy/monitoring/alerts.yml')) as {
+    groups: { rules: AlertRule[] }[]
+  }
+  return groups.flatMap(({ rules }) => rules)
+}
+
+export function panelQueries(): { title: string; expr: string }[] {
+  const { panels } = JSON.parse(readShipped('deploy/monitoring/grafana-dashboard.json')) as {
+    panels: { title: string; targets?: { expr: string }[] }[]
+  }
+  return panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })))
+}
+
+/** Returns the type and the labels of each metric in the reference, by its Prometheus name. */
+export function documentedMetrics(): Map<string, { type: string; labels: string[] }> {
+  const rows = readShipped('docs/reference/metrics.md').matchAll(
+    /^\| `(\w+)` \| \S+ \| (\w+) \|[^|]*\|([^|]*)\|/gm
+  )
+  return new Map(
+    [...rows].map(([, name, type, labels]) => [name!, { type: type!, labels: labels!.match(/\w+/g) ?? [] }])
+  )
+}
+
+/** Returns the name of the metric that a sample belongs to. */
+export function metricOf(sample: string, known: ReadonlyMap<string, unknown>): string {
+  return known.has(sample) ? sample : sample.replace(/_(bucket|count|sum|max)$/, '')
+}
