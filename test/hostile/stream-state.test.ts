@@ -87,10 +87,14 @@ async function receives(client: BytesClient, blacklist: GetEventsRequest['blackl
     clientId: 'picky',
     componentName: 'picky',
     processor: 'picky',
-    blacklist,
+    blacklist: [],
     forceReadFromLeader: false
   }
-  call.write(encodeMessage(GetEventsRequest, request))
+  // One request may list at most 10,000 types.
+  call.write(
+    encodeMessage(GetEventsRequest, { ...request, numberOfPermits: 0, blacklist: blacklist.slice(0, -1) })
+  )
+  call.write(encodeMessage(GetEventsRequest, { ...request, blacklist: blacklist.slice(-1) }))
   for (const endMs = Date.now() + 500; !isReceived && Date.now() < endMs; ) await pause(10)
   call.cancel()
   return isReceived

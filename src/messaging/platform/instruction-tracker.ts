@@ -20,6 +20,7 @@ export type InstructionOutcome = 'success' | 'accepted'
 
 /** A platform stream that can receive instructions. */
 export interface InstructionTarget {
+  readonly context: string
   readonly clientId: string
   readonly version: string
   write(message: Buffer): boolean
@@ -28,7 +29,7 @@ export interface InstructionTarget {
 export interface InstructionOptions {
   readonly timeoutMs: number
   readonly scanIntervalMs: number
-  /** Maximum number of outstanding client responses. */
+  /** Maximum number of outstanding client responses in one context. */
   readonly awaitedMax: number
 }
 
@@ -64,8 +65,8 @@ export class InstructionTracker {
 
   send(targets: readonly InstructionTarget[], request: InstructionRequest): Promise<InstructionOutcome> {
     if (targets.length === 0) return Promise.resolve('success')
-    if (this.#awaited + targets.length > this.options.awaitedMax) {
-      const message = `Too many instructions are waiting for a client response (${this.#awaited}). Retry later.`
+    if (this.#isFullFor(targets)) {
+      const message = `Too many instructions in this context are waiting for a client response (the limit is ${this.options.awaitedMax}; see axoniq.axonserver.instruction-cache-capacity). Retry later.`
       return Promise.reject(new ServerError('AXONIQ-1900', message))
     }
     return new Promise((resolve, reject) => {
@@ -110,6 +111,16 @@ export class InstructionTracker {
 
   stop(): void {
     this.#scan.cancel()
+  }
+
+  /** Counts only the contexts of the targets, so that unresponsive clients in one context cannot block the instructions of another. */
+  #isFullFor(targets: readonly InstructionTarget[]): boolean {
+    let free = this.options.awaitedMax - targets.length
+    if (this.#awaited <= free) return false
+    const contexts = new Set(targets.map(({ context }) => context))
+    for (const { waitingFor } of this.#pending.values())
+      for (const { context } of waitingFor) if (contexts.has(context)) free--
+    return free < 0
   }
 
   #recordResponse(id: string, target: InstructionTarget, outcome: InstructionOutcome | ServerError): void {

@@ -62,13 +62,17 @@ t.test('instructions', async t => {
     t.equal(messaging.instructions.awaited, 0, 'a late result is ignored')
   })
 
-  t.test('are rejected while 1000 responses are outstanding', async t => {
+  t.test('are rejected while 1000 responses are outstanding in their context', async t => {
     const { messaging } = messagingWith()
     const { session } = connect(messaging)
     session.processorInfo(info('p'))
     const outcomes = Array.from({ length: 1000 }, () => messaging.processors.pause(processor))
     await t.rejects(messaging.processors.pause(processor), { code: 'AXONIQ-1900' })
     t.equal(messaging.instructions.awaited, 1000)
+    const other = { context: 'other', clientId: 'other', version: '4.6', write: () => true }
+    const accepted = messaging.instructions.send([other], { $case: 'requestReconnect', value: {} })
+    messaging.instructions.disconnected(other)
+    await t.rejects(accepted, { code: 'AXONIQ-6001' }, 'another context is not affected')
     session.close('gone')
     t.ok((await Promise.allSettled(outcomes)).every(({ status }) => status === 'rejected'))
     t.equal(messaging.instructions.awaited, 0)

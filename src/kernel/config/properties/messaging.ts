@@ -29,7 +29,12 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
       unit: 's'
     }
   ),
-  int('.instruction-cache-capacity', 1000, 'Maximum number of pending instructions to clients.', { min: 1 }),
+  int(
+    '.instruction-cache-capacity',
+    1000,
+    'Maximum number of pending instructions to the clients of one context.',
+    { min: 1 }
+  ),
   duration('.instruction-cache-timeout', 10_000, 'Time after which a pending instruction fails.'),
   duration('.default-command-timeout', 300_000, 'Time after which a command fails if it has no response.'),
   duration('.default-query-timeout', 300_000, 'Time after which a query fails if it has no response.'),
