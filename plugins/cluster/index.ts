@@ -58,6 +58,7 @@ import { scrubRoutes } from './routes/scrub-routes.js'
 import { type StatusSources, statusRoute, statusService } from './routes/status-route.js'
 import { scrubMetrics } from './scrub-metrics.js'
 import { statusMetrics } from './status-metrics.js'
+import { upgradeHealth } from './upgrade-health.js'
 import { configurationHealth, warnOnEvenPrimaries, warnOnOpenFileLimit } from './warnings.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -127,6 +128,7 @@ export default definePlugin({
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
     services.bind(FormationStatus, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(FormationStatus)))
+    services.add(HealthCheck, bound => upgradeHealth(bound.get(ClusterToken)))
     services.add(HealthCheck, () => configurationHealth(settings))
     services.add(MetricsSource, bound => clusterMetrics(bound.get(Administration)))
     services.add(MetricsSource, bound => statusMetrics(bound.get(Administration)))
@@ -191,6 +193,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     randomId: randomUUID,
     resolve: lookupAddresses,
     problems: () => services.get(MonitorToken).problems,
+    version: services.get(KernelInfo).version,
     http: {
       scheme: findTlsEnablingProperty(settings, 'http') === undefined ? 'http' : 'https',
       contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')

@@ -26,7 +26,7 @@ export function raftHealth(administration: Administration): HealthCheck {
       const isHealthy = administration
         .health()
         .findings.every(({ component, contexts }) => component !== undefined || contexts.length === 0)
-      return { status: isDown ? 'DOWN' : isHealthy ? 'UP' : 'WARN', details }
+      return { status: isHealthy ? 'UP' : isDown ? 'DOWN' : 'WARN', details }
     }
   }
 }

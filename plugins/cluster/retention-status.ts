@@ -1,5 +1,12 @@
 import type { Cluster } from '../../src/cluster/index.js'
-import { counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+import {
+  counter,
+  gauge,
+  type HealthCheck,
+  healthOf,
+  type MetricsSource,
+  type Problem
+} from '../../src/kernel/index.js'
 
 /** Creates the `retention` component of /actuator/health. */
 export function retentionHealth({ retention }: Cluster): HealthCheck {
@@ -13,8 +20,23 @@ export function retentionHealth({ retention }: Cluster): HealthCheck {
         if (offloadedSegments > 0) details[`${context}.droppedSegments`] = offloadedSegments
         if (problem !== undefined) details[`${context}.problem`] = problem
       }
-      return { status: contexts.every(({ problem }) => problem === undefined) ? 'UP' : 'WARN', details }
+      const problems = contexts.flatMap(({ context, problem }) =>
+        problem === undefined ? [] : blocked(context, problem)
+      )
+      return healthOf(problems, details)
     }
+  }
+}
+
+function blocked(context: string, reason: string): Problem {
+  return {
+    kind: 'retentionBlocked',
+    severity: 'degraded',
+    context,
+    symptomOf: {},
+    title: `Retention of ${context} is blocked`,
+    meaning: reason,
+    remedy: 'Fix the cause. The node keeps retrying'
   }
 }
 

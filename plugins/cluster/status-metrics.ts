@@ -12,7 +12,7 @@ export function statusMetrics(administration: Administration): MetricsSource {
       yield gauge(
         'myelin.status',
         'The result of myelin status on this node: 0 for OK, 1 for WARNING, 2 for CRITICAL',
-        STATUS_VALUES[administration.isInitialised ? severity : 'broken']
+        STATUS_VALUES[administration.contexts().length > 0 ? severity : 'broken']
       )
       for (const finding of findings) yield* findingSeries(finding)
       for (const { context, intact, desired } of administration.replicaCounts()) {

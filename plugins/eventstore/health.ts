@@ -1,5 +1,5 @@
 import { type EventStore, snapshotFeature } from '../../src/eventstore/index.js'
-import type { HealthCheck } from '../../src/kernel/index.js'
+import { type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
 
 /** Creates the `localEventStore` component of /actuator/health. */
 export function eventStoreHealth(eventStore: EventStore): HealthCheck {
@@ -21,9 +21,34 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       const failed = eventStore.unavailable.list('failed')
       for (const [name, reason] of failed) details[`${name}.storageFailure`] = reason
       if (eventStore.lowDiskSpaceReason !== undefined) details.writesRefused = eventStore.lowDiskSpaceReason
-      const isHealthy =
-        corruptions.size === 0 && failed.size === 0 && eventStore.lowDiskSpaceReason === undefined
-      return { status: isHealthy ? 'UP' : 'WARN', details }
+      const problems = [...corruptions, ...failed].map(([name, reason]) => unhealthyReplica(name, reason))
+      const { lowDiskSpaceReason } = eventStore
+      if (lowDiskSpaceReason !== undefined) problems.push(rejectedWrites(lowDiskSpaceReason))
+      return healthOf(problems, details)
     }
+  }
+}
+
+function unhealthyReplica(context: string, reason: string): Problem {
+  return {
+    kind: 'replicaUnhealthy',
+    severity: 'degraded',
+    context,
+    symptomOf: {},
+    title: `The event store of ${context} has failed or is corrupt`,
+    meaning: reason,
+    remedy: "Check the node's disk, and see docs/how-to/repair-corruption.md. To verify the files",
+    command: ['scrub', '-c', context]
+  }
+}
+
+function rejectedWrites(reason: string): Problem {
+  return {
+    kind: 'diskSpaceLow',
+    severity: 'degraded',
+    symptomOf: {},
+    title: 'Appends are rejected for lack of disk space',
+    meaning: reason,
+    remedy: 'Free up space, or enlarge the volume'
   }
 }

@@ -21,6 +21,7 @@ import { peerMetrics } from './peer-metrics.js'
 import { platformService } from './platform-service.js'
 import { processorAdminService } from './processor-admin-service.js'
 import { queryService } from './query-service.js'
+import { processorHealth } from './processor-health.js'
 import { routerHealth } from './router-health.js'
 import { commandMetrics, queryMetrics } from './router-metrics.js'
 import { clientRoutes } from './routes/client-routes.js'
@@ -74,6 +75,7 @@ export default definePlugin({
       )
     }))
     services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })
+    services.add(HealthCheck, bound => processorHealth(bound.get(MessagingToken)))
     services.add(HealthCheck, bound =>
       routerHealth('command', bound.get(MessagingToken).commands, bound.get(Clock))
     )

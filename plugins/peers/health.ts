@@ -1,4 +1,4 @@
-import type { HealthCheck } from '../../src/kernel/index.js'
+import { type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
 import type { PeerNetwork } from './peer-network.js'
 
 /** Creates the `peers` component of /actuator/health, which reports which other nodes are connected. */
@@ -10,7 +10,18 @@ export function peersHealth(network: PeerNetwork): HealthCheck {
       const details: Record<string, unknown> = {}
       for (const { node, isConnected } of peers)
         details[`node.${node}`] = isConnected ? 'connected' : 'not connected'
-      return { status: peers.every(({ isConnected }) => isConnected) ? 'UP' : 'WARN', details }
+      return healthOf(peers.filter(({ isConnected }) => !isConnected).map(disconnected), details)
     }
+  }
+}
+
+function disconnected({ node }: { readonly node: string }): Problem {
+  return {
+    kind: 'peerDisconnected',
+    severity: 'degraded',
+    symptomOf: { node },
+    title: `The connection to ${node} is down`,
+    meaning: 'Commands and queries cannot be routed between the clients of these two nodes',
+    remedy: 'Check the network, the firewall and the TLS settings of the internal port on both nodes'
   }
 }

@@ -41,7 +41,7 @@ export default definePlugin({
     })
     // Many members of `Sequencer` are optional. `Required` makes the compiler report one that `Consensus` lacks, such as after a rename.
     services.bind(Sequencer, bound => bound.get(ConsensusToken) satisfies Required<Sequencer>)
-    services.add(HealthCheck, bound => consensusHealth(bound.get(ConsensusToken)))
+    services.add(HealthCheck, bound => consensusHealth(bound.get(ConsensusToken), bound.get(Clock)))
     services.add(MetricsSource, bound => raftMetrics(bound.get(ConsensusToken)))
   }
 })

@@ -1,7 +1,13 @@
 import { type StatsFs, statfsSync, statSync } from 'node:fs'
-import { statfs } from 'node:fs/promises'
+import { stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+import {
+  gauge,
+  type HealthCheck,
+  healthOf,
+  type MetricsSource,
+  type Problem
+} from '../../src/kernel/index.js'
 
 export interface DiskSpaceOptions {
   /** Returns the directory of each store by its name, such as `default-event`. */
@@ -27,16 +33,44 @@ export function diskSpaceHealth({ stores, thresholdBytes }: DiskSpaceOptions): H
       // Query each file system only once, because most stores are on the same file system.
       const byDevice = new Map<number | string, Space>()
       for (const path of new Set(byName.values())) {
-        const device = deviceOf(path) ?? path
+        const device = await stat(path).then(
+          ({ dev }) => dev,
+          () => path
+        )
         const space = byDevice.get(device) ?? (await spaceOf(path))
-        if (space instanceof Error) return { status: 'DOWN', details: { path, error: space.message } }
+        if (space instanceof Error) return healthOf([unreadable(path, space)], { path, error: space.message })
         byDevice.set(device, space)
         spaces.set(path, space)
       }
-      const isLow = [...spaces.values()].some(({ free }) => free < thresholdBytes)
+      const low = [...byDevice.values()].filter(({ free }) => free < thresholdBytes)
       const details = Object.fromEntries([...byName].map(([name, path]) => [name, spaces.get(path)]))
-      return { status: isLow ? 'WARN' : 'UP', details: { ...details, threshold: thresholdBytes } }
+      return healthOf(
+        low.map(space => lowSpace(space, thresholdBytes)),
+        { ...details, threshold: thresholdBytes }
+      )
     }
+  }
+}
+
+function lowSpace({ path, free }: Space, thresholdBytes: number): Problem {
+  const mebibytes = (bytes: number) => `${Math.floor(bytes / 2 ** 20).toLocaleString('en')} MiB`
+  return {
+    kind: 'diskSpaceLow',
+    severity: 'degraded',
+    title: `Disk space is low at ${path}`,
+    meaning: `${mebibytes(free)} are free, and management.health.diskspace.threshold is ${mebibytes(thresholdBytes)}. A node rejects appends when its disk is full`,
+    remedy: 'Free up space, or enlarge the volume'
+  }
+}
+
+function unreadable(path: string, { message }: Error): Problem {
+  return {
+    kind: 'directoryUnreadable',
+    severity: 'broken',
+    isDown: true,
+    title: `The directory ${path} cannot be read`,
+    meaning: message,
+    remedy: 'Mount the volume, or correct its permissions (see docs/how-to/handle-a-failing-volume.md)'
   }
 }
 

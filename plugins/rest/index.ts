@@ -66,8 +66,15 @@ export default definePlugin({
     ConfigurationReport
   ],
   optional: [Tls, AccessGate, BrowserPages],
+  extends: [HealthCheck],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
-  register: ({ services }) => {
+  register: ({ services, settings }) => {
+    services.add(HealthCheck, bound =>
+      diskSpaceHealth({
+        stores: () => storeDirectories(settings, bound.get(Administration)),
+        thresholdBytes: settings.number('management.health.diskspace.threshold')
+      })
+    )
     services.bind(DashboardAddress, () => ({}))
     services.bind(HttpEndpoint, () => ({}))
   },
@@ -164,8 +171,7 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
       ...services.all(HealthCheck),
       alwaysUp('ping'),
       ...(options.livenessState ? [alwaysUp('livenessState')] : []),
-      ...(options.readinessState ? [readinessHealth(info, administration, services.get(Clock))] : []),
-      diskSpaceHealth({ stores, thresholdBytes: settings.number('management.health.diskspace.threshold') })
+      ...(options.readinessState ? [readinessHealth(info, administration, services.get(Clock))] : [])
     ],
     showsDetails: options.showsDetails,
     healthCode: options.healthCode,

@@ -1,7 +1,11 @@
-import type { HealthCheck } from '../../src/kernel/index.js'
+import { type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
 import type { EngineStore } from './engine-store.js'
 
 const ANY_KEY = Buffer.from([0])
+const FAILING = {
+  kind: 'stateStoreFailing',
+  remedy: 'Check the volume of axoniq.axonserver.controldb-path for free space and I/O errors'
+} as const
 
 /** Returns the health check for the `db` component of /actuator/health. */
 export function stateStoreHealth(store: EngineStore): HealthCheck {
@@ -12,11 +16,16 @@ export function stateStoreHealth(store: EngineStore): HealthCheck {
       try {
         await store.get(ANY_KEY)
       } catch (error) {
-        return { status: 'DOWN', details: { ...details, error: (error as Error).message } }
+        const { message } = error as Error
+        const title = 'The state store cannot be read'
+        const problem: Problem = { ...FAILING, severity: 'broken', isDown: true, title, meaning: message }
+        return healthOf([problem], { ...details, error: message })
       }
       const { writeFailure } = store
-      if (writeFailure !== undefined) return { status: 'WARN', details: { ...details, error: writeFailure } }
-      return { status: 'UP', details }
+      if (writeFailure === undefined) return healthOf([], details)
+      const title = 'The state store rejects writes'
+      const problem: Problem = { ...FAILING, severity: 'degraded', title, meaning: writeFailure }
+      return healthOf([problem], { ...details, error: writeFailure })
     }
   }
 }

@@ -13,7 +13,12 @@ export async function checkTlsFiles(settings: Settings): Promise<Findings> {
     for (const config of portConfigs(settings)) {
       const material = await parseTlsMaterial(config, await readTlsFiles(config), nowMs)
       for (const certificate of monitoredCertificates(material)) {
-        const what = certificate === material.certificate ? 'Certificate' : 'Trusted CA'
+        const what =
+          certificate === material.certificate
+            ? 'Certificate'
+            : material.intermediates.includes(certificate)
+              ? 'Intermediate CA'
+              : 'Trusted CA'
         const life = `valid until ${formatDate(certificate.validTo)} (${daysUntilExpiry(certificate, nowMs)} days)`
         findings[isExpiring(certificate, nowMs) ? 'warnings' : 'notes'].push(
           `${what} for port ${config.port}: ${subjectOf(certificate)}, ${life}`

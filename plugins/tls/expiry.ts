@@ -1,8 +1,18 @@
 import type { X509Certificate } from 'node:crypto'
-import { type Clock, counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+import {
+  type Clock,
+  counter,
+  formatList,
+  gauge,
+  groupBy,
+  type HealthCheck,
+  healthOf,
+  type MetricsSource,
+  type Problem
+} from '../../src/kernel/index.js'
 import { expiryMs, formatDate } from './material/key-pair.js'
 import type { TlsMaterial } from './material/material.js'
-import { certificateHosts, issuerOf } from './material/names.js'
+import { certificateHosts, issuerOf, subjectOf } from './material/names.js'
 import type { TlsPortState } from './tls-port-state.js'
 
 const DAY_MS = 24 * 60 * 60_000
@@ -20,9 +30,14 @@ export function isExpiring(certificate: X509Certificate, nowMs: number): boolean
   return endMs - nowMs < Math.min(WARNING_MS, lifeMs / 3)
 }
 
-/** Returns the certificates whose expiry would break a port: the port's own certificate, and the trusted CA that expires last. */
-export function monitoredCertificates({ certificate, authority }: TlsMaterial): readonly X509Certificate[] {
-  return authority === undefined ? [certificate] : [certificate, authority]
+/**
+ * Returns the certificates whose expiry would break a port: its own chain, the trusted CA that issued it, and the trusted CA that expires
+ * last. Other trusted CAs are left out, because a trust file often keeps a retired CA.
+ */
+export function monitoredCertificates(material: TlsMaterial): readonly X509Certificate[] {
+  const { certificate, intermediates, issuingAuthority, authority } = material
+  const all = [certificate, ...intermediates, issuingAuthority, authority].filter(one => one !== undefined)
+  return all.filter((one, i) => all.findIndex(other => other.raw.equals(one.raw)) === i)
 }
 
 /** Creates the `tls` component of /actuator/health. It describes the certificates in use, which may differ from those on disk. */
@@ -31,13 +46,54 @@ export function tlsHealth(tls: { readonly ports: readonly TlsPortState[] }, cloc
     name: 'tls',
     check: () => {
       const nowMs = clock.now()
-      const isHealthy = ({ material, reloadError }: TlsPortState) =>
-        reloadError === undefined &&
-        !monitoredCertificates(material).some(certificate => isExpiring(certificate, nowMs))
       const details = Object.fromEntries(tls.ports.map(port => [port.config.port, describe(port, nowMs)]))
-      return { status: tls.ports.every(isHealthy) ? 'UP' : 'WARN', details }
+      return healthOf([...expiryProblems(tls.ports, nowMs), ...tls.ports.flatMap(reloadProblem)], details)
     }
   }
+}
+
+/** Returns one problem per expiring certificate, however many ports use it. */
+function expiryProblems(ports: readonly TlsPortState[], nowMs: number): Problem[] {
+  const uses = ports.flatMap(port =>
+    monitoredCertificates(port.material)
+      .filter(certificate => isExpiring(certificate, nowMs))
+      .map(certificate => ({ certificate, port: port.config.port, file: fileOf(certificate, port) }))
+  )
+  return [...groupBy(uses, ({ certificate }) => certificate.fingerprint256).values()].map(same => {
+    const { certificate } = same[0]!
+    const hasExpired = expiryMs(certificate) < nowMs
+    const names = same.map(({ port }) => port)
+    const where = `the ${formatList(names)} ${names.length === 1 ? 'port' : 'ports'}`
+    const date = formatDate(certificate.validTo)
+    return {
+      kind: hasExpired ? 'certificateExpired' : 'certificateExpiring',
+      severity: hasExpired ? 'broken' : 'degraded',
+      title: `The certificate of ${subjectOf(certificate)} for ${where} ${hasExpired ? 'has expired' : 'expires soon'}`,
+      meaning: hasExpired
+        ? `It expired on ${date}. New connections that depend on it fail`
+        : `It expires on ${date}. New connections that depend on it will then fail`,
+      remedy: `Renew the certificate in ${formatList([...new Set(same.map(({ file }) => file))])}. The node reloads changed files, unless myelin.tls.check-interval is 0`
+    }
+  })
+}
+
+function fileOf(certificate: X509Certificate, { config: { pair, trust }, material }: TlsPortState): string {
+  const isInChain = certificate === material.certificate || material.intermediates.includes(certificate)
+  if (!isInChain) return trust!.path
+  return (pair.kind === 'pem' ? pair.chain : pair.store).path
+}
+
+function reloadProblem({ config, reloadError }: TlsPortState): Problem[] {
+  if (reloadError === undefined) return []
+  return [
+    {
+      kind: 'certificateRejected',
+      severity: 'degraded',
+      title: `The updated certificate files of the ${config.port} port were rejected`,
+      meaning: `The node still serves the previous certificate, but could not restart. ${reloadError}`,
+      remedy: 'Correct the files. The node keeps trying to load them'
+    }
+  ]
 }
 
 export function tlsMetrics(tls: { readonly ports: readonly TlsPortState[] }, clock: Clock): MetricsSource {

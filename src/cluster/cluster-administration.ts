@@ -1,3 +1,4 @@
+import { LeaderChanges } from '../consensus/index.js'
 import { Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type {
@@ -42,6 +43,9 @@ export class ClusterAdministration implements Administration {
   /** Serialises `initialise` and `join`. Otherwise an operator, `standalone` and `autocluster` could bootstrap two clusters. */
   readonly #initialisation = new Mutex()
   readonly #health = new HealthEvaluator()
+  readonly #leaderChanges = new LeaderChanges({
+    monotonicMs: () => this.options.cluster.options.clock.monotonicMs()
+  })
 
   constructor(private readonly options: ClusterAdministrationOptions) {}
 
@@ -248,14 +252,16 @@ export class ClusterAdministration implements Administration {
 
   #facts(): ClusterObservation {
     const { cluster, wait } = this.options
+    const { metadata } = cluster.admin
     return observeCluster({
       node: cluster.record?.name ?? this.node,
       notJoined: wait?.reason ?? cluster.rejoiner.reason,
       split: cluster.split,
       http: cluster.options.http,
       nodes: this.nodes(),
-      contexts: this.#shownContexts(),
-      metadata: cluster.admin.metadata,
+      contexts: metadata.initialised ? [metadata.admin, ...metadata.contexts] : [],
+      leaderChanges: this.#leaderChanges,
+      metadata,
       reports: cluster.reports,
       consensus: cluster.options.consensus
     })

@@ -23,4 +23,6 @@ export interface ClusterOptions
   readonly problems?: () => readonly ProblemReport[]
   /** For the commands in remedies. Defaults to plain HTTP. */
   readonly http?: HttpEndpoint
+  /** The release of Myelin that this node runs. */
+  readonly version?: string
 }

@@ -169,7 +169,8 @@ export const PROBLEM_KINDS = {
   },
   streamFailing: {
     meaning: 'An application reports an error for a segment of a persistent stream.',
-    remedy: 'Fix the cause in the application. The error clears when the segment makes progress again.'
+    remedy:
+      'Fix the cause in the application. The error stays until the application clears it, or the stream is reset or deleted.'
   },
   upgradeUnfinished: {
     meaning:
@@ -179,6 +180,10 @@ export const PROBLEM_KINDS = {
   peerDisconnected: {
     meaning: 'Two nodes are running, but have no connection to each other.',
     remedy: 'Check the network, the firewall and the TLS settings of the internal port on both nodes.'
+  },
+  retentionBlocked: {
+    meaning: 'A node cannot offload, fetch or delete old events, and no other finding explains why.',
+    remedy: 'Fix the cause that the finding names. The node keeps retrying.'
   },
   replicaUnhealthy: {
     meaning:

@@ -52,7 +52,7 @@ export interface Problem {
   readonly isDown?: boolean | undefined
   /**
    * Marks a symptom, whose cause the cluster normally reports with a better remedy. It becomes a finding only after it has lasted for some
-   * seconds without any other finding about this node or Raft group, or else about the problem's context.
+   * seconds without any other finding about `node` (by default this node), or about the problem's context or Raft group.
    */
   readonly symptomOf?: { readonly node?: string; readonly group?: number } | undefined
 }

@@ -4,9 +4,10 @@ import {
   type StreamOptions,
   StreamStatistics
 } from '../../../src/eventstore/index.js'
-import type { Services, Settings } from '../../../src/kernel/index.js'
+import { HealthCheck, type Services, type Settings } from '../../../src/kernel/index.js'
 import { GrpcService, RestRouteFactory } from '../../../src/wire/grpc/index.js'
 import type { FeatureSetup } from '../service-options.js'
+import { streamHealth } from './stream-health.js'
 import { streamRoutes } from './stream-routes.js'
 import { streamService } from './stream-service.js'
 import { streamMetrics, streamStatistics } from './stream-statistics.js'
@@ -19,6 +20,7 @@ const PROGRESS_DELAY_MS = 10
 export function registerStreams({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
   services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), serviceOptions(bound)))
   services.add(RestRouteFactory, () => streamRoutes)
+  services.add(HealthCheck, bound => streamHealth(bound.get(EventStoreToken)))
   addContextMetrics(streamMetrics)
   services.bind(StreamStatistics, bound => () => streamStatistics(bound.get(EventStoreToken).stores()))
 }

@@ -17,6 +17,10 @@ export interface TlsMaterial {
   /** A secure context created from the same options, for outgoing connections. */
   readonly secure: SecureContext
   readonly certificate: X509Certificate
+  /** The certificates that the port sends along with its own. */
+  readonly intermediates: readonly X509Certificate[]
+  /** The trusted CA that issued the port's own chain, if any. Of several such CAs, the one that expires last. */
+  readonly issuingAuthority: X509Certificate | undefined
   /** The trusted CA that expires last. Undefined if the public CAs are trusted. */
   readonly authority: X509Certificate | undefined
   /** Likely misconfigurations that do not prevent startup. */
@@ -60,6 +64,8 @@ export async function parseTlsMaterial(
     context,
     secure,
     certificate: opened.chain[0]!,
+    intermediates: opened.chain.slice(1),
+    issuingAuthority: authorities?.find(authority => opened.chain.some(one => one.checkIssued(authority))),
     authority: authorities?.[0],
     warnings: [...warnings, ...warningsOf(config, opened, nowMs)]
   }

@@ -1,4 +1,4 @@
-import { formatList, groupBy } from '../../kernel/index.js'
+import { type FindingKind, formatList, groupBy } from '../../kernel/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
 import { formatCommand, withVerification } from './commands.js'
 import type { ClusterObservation } from './observation.js'
@@ -12,6 +12,12 @@ export interface ComponentProblem extends ProblemReport {
   readonly nodes: readonly string[]
 }
 
+/** The kinds of problem that add nothing once the cluster reports the given, more specific kind about the same node. */
+const SUPERSEDED_BY: Readonly<Record<string, FindingKind>> = {
+  diskSpaceLow: 'disksFull',
+  directoryUnreadable: 'storageFailed'
+}
+
 /** Returns the problems of all nodes' health components, except the symptoms of one of the cluster's own problems, `causes`. */
 export function findComponentProblems(
   { nodes }: ClusterObservation,
@@ -21,9 +27,14 @@ export function findComponentProblems(
   const affected = new Set(causes.flatMap(({ nodes }) => nodes))
   const isExplained = ({ symptomOf, context }: ProblemReport, node: string) =>
     symptomOf !== undefined &&
-    (context === undefined ? affected.has(symptomOf.node ?? node) : contexts.has(context))
+    (affected.has(symptomOf.node ?? node) || (context !== undefined && contexts.has(context)))
+  const isSuperseded = ({ kind }: ProblemReport, node: string) =>
+    kind in SUPERSEDED_BY &&
+    causes.some(cause => cause.kind === SUPERSEDED_BY[kind] && cause.nodes.includes(node))
   const reports = nodes.flatMap(({ name, problems = [] }) =>
-    problems.filter(problem => !isExplained(problem, name)).map(problem => ({ node: name, problem }))
+    problems
+      .filter(problem => !isExplained(problem, name) && !isSuperseded(problem, name))
+      .map(problem => ({ node: name, problem }))
   )
   const byKey = groupBy(reports, ({ node, problem: { component, kind, context, text, isClusterWide } }) =>
     JSON.stringify([component, kind, context, text?.title, isClusterWide ? null : node])

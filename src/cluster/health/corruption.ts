@@ -1,9 +1,9 @@
 import { formatRanges, mergeRanges, subtractRanges } from '../../eventstore/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
-import { nodeUrl } from './commands.js'
+import { formatAdminCommand, formatCommand } from './commands.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
-import { type FindingText, findNode } from './phrases.js'
+import type { FindingText } from './phrases.js'
 
 /** How many intact replicas remain of a context's corrupt events. */
 export interface IntactReplicaCount {
@@ -75,7 +75,7 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
     return {
       title: `${events}: ${intact} of ${desired} replicas are intact`,
       meaning: details.join('. '),
-      remedy: `The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
+      remedy: `The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context, facts)}`
     }
   // A member cannot supply the corrupt events if it is empty or is still waiting to receive them itself.
   const unavailable = context.members.filter(
@@ -86,9 +86,7 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
   )
   const supplied = context.members.find(({ corrupt }) => corrupt?.supply !== undefined)
   if (supplied !== undefined) details.push(describeSupply(supplied, ranges))
-  const node = findNode(supplied?.node ?? nodes[0], facts)
-  const server = node === undefined ? '' : ` -S ${nodeUrl(node, facts)}`
-  const command = `myelin repair -c ${name}${server}`
+  const command = formatCommand(['repair', '-c', name], supplied?.node ?? nodes[0], facts)
   return {
     title: `${events}: no replica is intact`,
     meaning: [
@@ -106,11 +104,16 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
  * Advises replacing a closed replica whose repair keeps failing. A closed replica does not follow the log, so it may be requesting events
  * that the other members have since transformed or deleted.
  */
-function replacementAdvice({ context, leader, members }: ContextObservation): string {
+function replacementAdvice(
+  { context, leader, members }: ContextObservation,
+  facts: ClusterObservation
+): string {
   const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)
   if (stuck === undefined || leader === null) return ''
-  const target = `-c ${context} -n ${stuck.node}`
-  return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the other members have transformed or deleted these events. In that case, replace the replica: myelin delete-node-from-context ${target}, then myelin add-node-to-context ${target} -r ${stuck.role}`
+  const target = ['-c', context, '-n', stuck.node]
+  const remove = formatAdminCommand(['delete-node-from-context', ...target], facts)
+  const add = formatAdminCommand(['add-node-to-context', ...target, '-r', stuck.role], facts)
+  return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the other members have transformed or deleted these events. In that case, replace the replica. To do so, run "${remove}", and then: ${add}`
 }
 
 function describeSupply({ node, corrupt }: MemberObservation, unreadable: readonly TokenRange[]): string {

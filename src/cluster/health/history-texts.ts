@@ -1,6 +1,6 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
-import { nodeUrl } from './commands.js'
+import { formatCommand } from './commands.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, ForkObservation } from './observation.js'
 import {
@@ -71,7 +71,7 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
   const survivor = facts.nodes.find(({ name }) => winner.nodes.includes(name) && isConnected(name))
   if (survivor === undefined) return `${goal}: start ${formatList(unreachable)}, and check the status again`
   if (!winner.hasQuorum)
-    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${nodeUrl(survivor, facts)}", then start the other nodes with empty directories and register them. In every context, only the data on ${survivor.name} survives`
+    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "${formatCommand(['continue-alone'], survivor.name, facts)}", then start the other nodes with empty directories and register them. In every context, only the data on ${survivor.name} survives`
   const names = formatList(loser.nodes)
   const [its, it] = loser.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
   const stopped = winner.nodes.filter(node =>

@@ -17,8 +17,6 @@ export interface ClusterObservation {
   readonly split?: SplitBrainObservation | undefined
   readonly nodes: readonly NodeObservation[]
   readonly contexts: readonly ContextObservation[]
-  /** The state of `_admin`, which determines which remedies can work. `contexts` usually omits `_admin` if this node is not a member. */
-  readonly admin?: ContextObservation | undefined
   readonly http?: HttpEndpoint | undefined
 }
 
@@ -47,6 +45,8 @@ export interface ContextObservation {
   readonly context: string
   /** The name of the leader's node, or null if there is no leader. */
   readonly leader: string | null
+  /** Whether the leader changed a moment ago although the former leader is still running, as in a leadership transfer. */
+  readonly isChangingLeader?: boolean
   /** The number of primaries among the actual members. */
   readonly primaries: number
   /** The number of active backups that must acknowledge every append. */

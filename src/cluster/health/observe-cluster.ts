@@ -1,4 +1,4 @@
-import type { Consensus, Fork, Member } from '../../consensus/index.js'
+import type { Consensus, Fork, LeaderChanges, Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { NodeInfo } from '../metadata/node-info.js'
@@ -13,6 +13,7 @@ export interface HealthSources extends Pick<ClusterObservation, 'node' | 'notJoi
   readonly contexts: readonly ContextRecord[]
   readonly metadata: ClusterMetadata
   readonly reports: NodeReports
+  readonly leaderChanges: LeaderChanges
   readonly consensus: Pick<Consensus, 'membershipOf'>
 }
 
@@ -21,6 +22,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
   const { node, notJoined, split, http, nodes, contexts, metadata, reports } = sources
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
+  sources.leaderChanges.retain(contexts.map(({ group }) => group))
   const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
   const integrity = new Map(nodes.map(({ name }) => [name, reports.integrityOf(name)]))
   const indexed = { connected, groupsOf, integrity, ...sources }
@@ -29,7 +31,6 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
     notJoined,
     split,
     http,
-    admin: contexts.length > 0 ? collectContextFacts(metadata.admin, indexed) : undefined,
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),
@@ -38,7 +39,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
       http: reports.httpOf(info.name),
       problems: reports.problemsOn(info.name).map(problem => withContext(problem, metadata))
     })),
-    contexts: [...hiddenAdmin(indexed), ...contexts.map(context => collectContextFacts(context, indexed))]
+    contexts: contexts.map(context => collectContextFacts(context, indexed))
   }
 }
 
@@ -52,14 +53,6 @@ function withContext(problem: ProblemReport, metadata: ClusterMetadata): Problem
   }
 }
 
-/** A non-member normally hides `_admin`. Returns it anyway if its replicas have diverged, because this node also holds a replica. */
-function hiddenAdmin(indexed: IndexedSources): ContextObservation[] {
-  const { admin } = indexed.metadata
-  if (indexed.contexts.some(({ group }) => group === admin.group)) return []
-  const facts = collectContextFacts(admin, indexed)
-  return facts.forks?.length || facts.differingStates?.length ? [facts] : []
-}
-
 interface IndexedSources extends HealthSources {
   readonly connected: ReadonlySet<string>
   readonly integrity: ReadonlyMap<string, IntegrityReport | undefined>
@@ -70,7 +63,13 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
   const { node: self, metadata, reports, consensus, groupsOf, connected } = indexed
   const desired = metadata.groupOf(record).members
   const leader = reports.leaderOf(record.group) ?? null
-  const leaderReport = leader === null ? undefined : groupsOf(leader)?.get(record.group)
+  const formerLeader = indexed.leaderChanges.observe(record.group, leader ?? undefined)
+  const reported = leader === null ? undefined : groupsOf(leader)?.get(record.group)
+  // A new leader reports members as unresponsive or lagging until their first responses have arrived.
+  const leaderReport =
+    reported === undefined || formerLeader === undefined
+      ? reported
+      : { ...reported, silent: reported.silent?.filter(node => !connected.has(node)), late: undefined }
   const known = leaderReport ?? groupsOf(self)?.get(record.group)
   // Departing primaries count towards the quorum until they are removed.
   const departing = (consensus.membershipOf(record.group)?.members ?? []).filter(
@@ -80,6 +79,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
   return {
     context: record.name,
     leader,
+    isChangingLeader: formerLeader !== undefined && connected.has(formerLeader),
     primaries: known?.primaries || desired.filter(({ role }) => role === 'PRIMARY').length,
     backupsNeeded: leaderReport?.backupsNeeded ?? 0,
     lacksOldEvents: leaderReport?.hasDropped === true && !hasCompleteReplica(record.group, indexed),

@@ -1,7 +1,7 @@
 import { type FindingKind, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
-import { nodeUrl } from './commands.js'
+import { formatCommand, shellQuote } from './commands.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import type { Finding } from './report.js'
 
@@ -31,11 +31,10 @@ export function outageTitle(contexts: readonly string[]): string {
 
 /** Returns the command that makes the node `name` rejoin the cluster by contacting the member `through`. */
 export function formatRegisterNodeCommand(name: string, through: string, facts: ClusterObservation): string {
-  const newcomer = findNode(name, facts)
   const member = findNode(through, facts)
   const port = member?.grpcInternalPort ?? DEFAULT_INTERNAL_PORT
-  const host = `${member?.internalHostName ?? through}${port === DEFAULT_INTERNAL_PORT ? '' : ` -p ${port}`}`
-  return `myelin register-node -S ${newcomer ? nodeUrl(newcomer, facts) : `http://${name}`} -h ${host}`
+  const host = `${shellQuote(member?.internalHostName ?? through)}${port === DEFAULT_INTERNAL_PORT ? '' : ` -p ${port}`}`
+  return `${formatCommand(['register-node'], name, facts)} -h ${host}`
 }
 
 export function findNode(

@@ -23,8 +23,8 @@ export function limitProblems(problems: readonly ComponentProblem[]): ProblemRep
   const bySeverity = [...problems].sort(
     (a, b) => Number(b.severity === 'broken') - Number(a.severity === 'broken')
   )
-  const groups = groupBy(bySeverity, ({ component, kind, context }) =>
-    JSON.stringify([component, kind, context])
+  const groups = groupBy(bySeverity, ({ component, kind, context, symptomOf }) =>
+    JSON.stringify([component, kind, context, symptomOf])
   )
   const ranked = [...groups.values()].flatMap(group =>
     group.slice(0, PROBLEMS_PER_KIND_MAX).map((problem, rank) => ({ problem, rank, group }))

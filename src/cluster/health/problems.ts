@@ -173,7 +173,8 @@ function findOutage(facts: ContextObservation): Pick<HealthProblem, 'kind' | 'no
     const first = members.filter(({ held }) => held?.isFirst)
     if (first.length > 0) return { kind: 'storeHeld', nodes: namesOf(first) }
     const running = all.filter(isRunning)
-    if (running.length >= quorum) return { kind: 'noLeader', nodes: namesOf(running) }
+    if (running.length >= quorum)
+      return facts.isChangingLeader ? undefined : { kind: 'noLeader', nodes: namesOf(running) }
     if (running.length + full.length >= quorum) return { kind: 'disksFull', nodes: namesOf(full) }
     const isLost = ({ state }: MemberObservation) => state === 'empty' || state === 'catchingUp'
     const lost = all.filter(isLost)

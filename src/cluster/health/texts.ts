@@ -1,6 +1,6 @@
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import { nodeUrl } from './commands.js'
+import { formatAdminCommand, formatCommand, withVerification } from './commands.js'
 import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
@@ -18,8 +18,15 @@ import { hasLostQuorum, isCorruption } from './problems.js'
 const LOST_NODES = 'see docs/how-to/handle-node-failures.md'
 const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
 
-/** Returns the title, meaning and remedy of a finding. */
+/** Returns the title, meaning and remedy of a finding. Every remedy has a command: one that fixes the problem, or that verifies the fix. */
 export function describeFinding(subject: FindingDraft, facts: ClusterObservation): FindingText {
+  const text = describeByKind(subject, facts)
+  return /myelin [a-z-]+ .*-S /.test(text.remedy)
+    ? text
+    : { ...text, remedy: withVerification(text.remedy, facts) }
+}
+
+function describeByKind(subject: FindingDraft, facts: ClusterObservation): FindingText {
   if (subject.kind === 'notJoined') {
     return {
       title: `${facts.node} has not joined its cluster yet`,
@@ -36,7 +43,7 @@ export function describeFinding(subject: FindingDraft, facts: ClusterObservation
     return {
       title: `The scrub on ${name} is failing or overdue`,
       meaning: `Corruption on ${name} may go undetected: ${scrubProblem}`,
-      remedy: `Check the disks of ${name}, and see docs/how-to/repair-corruption.md`
+      remedy: `Check the disks of ${name}, and see docs/how-to/repair-corruption.md. To scrub now: ${formatCommand(['scrub'], name, facts)}`
     }
   }
   if (subject.kind === 'historyForked') return describeFork(subject, facts)
@@ -80,11 +87,14 @@ function describeFailingWork({ contexts, nodes }: FindingDraft, facts: ClusterOb
     )
     .filter(({ work }, i, all) => all.findIndex(other => other.work === work) === i)
   const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
+  const quarantine = firsts.some(({ reason }) => reason.includes('myelin quarantine'))
+    ? `. To list its quarantine: ${formatCommand(['quarantine', 'list'], nodes[0], facts)}`
+    : ''
   const remedies = new Set(firsts.map(({ remedy }) => remedy ?? `Fix the cause on ${nodes[0]}`))
   return {
     title: `${nodes[0]} cannot complete ${formatList(works)} in ${formatList([...new Set(contexts)])}`,
     meaning: `${firsts.map(({ context, reason }) => `Context ${context}: ${reason}. `).join('')}Other contexts are not affected`,
-    remedy: `${[...remedies].join('. ')}. The node keeps retrying`
+    remedy: `${[...remedies].join('. ')}. The node keeps retrying${quarantine}`
   }
 }
 
@@ -160,12 +170,12 @@ function lostReplicas({ contexts, nodes }: FindingDraft, facts: ClusterObservati
 /** Returns the command for quorum-loss recovery, which targets a node that still has a replica. The command must end the remedy text. */
 function recoveryCommand(contexts: readonly string[], facts: ClusterObservation): string {
   // A single context can be recovered only while `_admin` has a quorum.
-  const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
+  const admin = facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
   const isAdminLost = admin !== undefined && hasLostQuorum(admin)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
   const node = bestSurvivor(continued, facts, isAdminLost)
-  const server = node === undefined ? '' : ` -S ${nodeUrl(node, facts)}`
-  return `(${QUORUM_LOSS}): myelin continue-alone${isAdminLost ? '' : ` -c ${contexts[0]}`}${server}`
+  const args = ['continue-alone', ...(isAdminLost ? [] : ['-c', contexts[0]!])]
+  return `(${QUORUM_LOSS}): ${formatCommand(args, node?.name ?? facts.node, facts)}`
 }
 
 /**
@@ -203,6 +213,7 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
       }
     case 'backupMissing': {
+      const context = contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT
       const empty = facts.nodes.find(({ name, isEmpty }) => isEmpty && nodes.includes(name))
       if (empty !== undefined)
         return {
@@ -211,7 +222,7 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         }
       return {
         why: `Every append must be acknowledged by an active backup, and ${names} ${unreachable}. Events can still be read`,
-        remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
+        remedy: `Start ${names} again, or change the role: ${formatAdminCommand(['add-node-to-context', '-c', context, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts)}`
       }
     }
     case 'disksFull':
@@ -273,7 +284,7 @@ function describeDegradation(
     case 'deletionSuspended':
       return {
         title: `Deletion by age is suspended in ${formatList(contexts)}`,
-        meaning: `Expired events are not being deleted, so disk usage keeps growing. ${suspensions(contexts, facts)}`,
+        meaning: `Expired events are not being deleted, so disk usage keeps growing. ${addressUpdateCommands(suspensions(contexts, facts), facts)}`,
         remedy: 'Fix the cause. Deletion then resumes automatically (see docs/how-to/delete-old-events.md)'
       }
     case 'nodeEmpty':
@@ -299,7 +310,7 @@ function describeDegradation(
       return {
         title: `The replica ${where} is still being built`,
         meaning: risk,
-        remedy: 'Wait while the events are copied. "myelin contexts" shows the progress'
+        remedy: `Wait while the events are copied. To see the progress: ${formatAdminCommand(['contexts'], facts)}`
       }
     case 'disksFull':
       return {
@@ -311,9 +322,16 @@ function describeDegradation(
       return {
         title: `${node} is unreachable`,
         meaning: risk,
-        remedy: `Start ${node} again${hasBrokenFinding ? '' : `. If it is permanently lost, remove it: myelin unregister-node -n ${node}`}`
+        remedy: `Start ${node} again${hasBrokenFinding ? '' : `. If it is permanently lost, remove it: ${formatAdminCommand(['unregister-node', '-n', node], facts)}`}`
       }
   }
+}
+
+/** Adds the URL of an admin node to the `update-context` commands in a leader's reason, because the leader does not know that URL. */
+function addressUpdateCommands(reason: string, facts: ClusterObservation): string {
+  return reason.replace(/myelin (update-context -c \S+ -prop \S+=\w+)/g, (_, args: string) =>
+    formatAdminCommand(args.split(' '), facts)
+  )
 }
 
 /** Lists each suspension reason once, with the contexts that it applies to. */

@@ -34,6 +34,7 @@ export interface NodeReportsOptions extends ClusterDeps {
   readonly failing: () => readonly ContextFailure[]
   readonly problems?: (() => readonly ProblemReport[]) | undefined
   readonly http?: HttpEndpoint | undefined
+  readonly version?: string | undefined
 }
 
 /** Changes within this window are batched into one report. */
@@ -147,6 +148,12 @@ export class NodeReports {
     return (node === this.options.node ? this.options.problems?.() : this.#latest.get(node)?.problems) ?? []
   }
 
+  /** Returns the release of this node, and of each node that has reported. Older releases do not report their version. */
+  versions(): { readonly node: string; readonly version: string | undefined }[] {
+    const others = [...this.#latest].map(([node, { version }]) => ({ node, version }))
+    return [{ node: this.options.node, version: this.options.version }, ...others]
+  }
+
   httpOf(node: string): HttpEndpoint | undefined {
     return node === this.options.node ? this.options.http : this.#latest.get(node)?.http
   }
@@ -242,6 +249,7 @@ export class NodeReports {
       integrity: this.options.integrity(),
       problems: this.options.problems?.(),
       http: this.options.http,
+      version: this.options.version,
       ...(this.isFull(this.options.node) && { isFull: true })
     }
     const text = JSON.stringify(report)

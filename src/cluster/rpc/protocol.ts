@@ -246,9 +246,10 @@ export interface NodeReport {
   /** Asks the receiver to resend its report. The sender discarded it after a disconnect that the receiver may not have noticed. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
-  /** The problems of the node's health components. Older releases send neither this nor `http`. */
+  /** The problems of the node's health components. Older releases do not send this, `http` or `version`. */
   readonly problems?: readonly ProblemReport[] | undefined
   readonly http?: HttpEndpoint | undefined
+  readonly version?: string | undefined
 }
 
 /** The scheme and context path of a node's HTTP URL. */

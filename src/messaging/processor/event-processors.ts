@@ -66,6 +66,17 @@ export class EventProcessors {
     return this.infos.all()
   }
 
+  /** Returns the event processors that clients of this node report as being in error, each with the first error of a segment. */
+  failing(): { context: string; name: string; clientId: string; error: string }[] {
+    const found = []
+    for (const { client, info } of this.infos.all()) {
+      const error = info.segmentStatus.find(({ errorState }) => errorState !== '')?.errorState ?? ''
+      if (info.error || error !== '')
+        found.push({ context: client.context, name: info.processorName, clientId: client.clientId, error })
+    }
+    return [...groupBy(found, ({ context, name }) => `${context}/${name}`).values()].map(same => same[0]!)
+  }
+
   /** Returns the event processors that a component runs. Each status lists all instances, including those in other components. */
   async ofComponent(component: string): Promise<ProcessorStatus[]> {
     const all = await this.list()

@@ -23,7 +23,8 @@ export const cluster: AdminCommand = {
 
 /** Formats a health finding as one line. */
 export function formatFinding({ title, meaning, remedy, since }: HealthReport['findings'][number]): string {
-  return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}.`
+  // No final period, because most remedies end with a command that operators copy.
+  return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}`
 }
 
 async function findings(client: AdminClient): Promise<HealthReport['findings']> {

@@ -37,9 +37,10 @@ async function fetchStatus(client: AdminClient): Promise<Status> {
     client.get<LocalNodeJson>('/v1/public/me')
   ])
   const [first, ...others] = health.findings
-  if (first === undefined && me.contextNames.length === 0)
+  if (health.severity !== 'broken' && me.contextNames.length === 0)
     return {
       status: 'CRITICAL',
+      findings: health.findings,
       summary: `${me.name} has no contexts; add the node to a cluster with register-node. Run init-cluster only to bootstrap a new cluster`
     }
   const summary = (first?.title ?? 'all is well') + (others.length > 0 ? `, and ${others.length} more` : '')

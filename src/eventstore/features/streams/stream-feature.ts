@@ -116,6 +116,14 @@ export class StreamApi {
     return streamTotals(this.store, this.state.current, this.deliveries)
   }
 
+  /** Returns the streams for which a client has reported an error, each with its first such segment. */
+  failing(): { id: string; segment: number; error: string }[] {
+    return [...this.state.current.records.values()].flatMap(({ id, errors }) => {
+      const [segment, error] = Object.entries(errors).find(([, text]) => text !== '') ?? []
+      return error === undefined ? [] : [{ id, segment: Number(segment), error }]
+    })
+  }
+
   async propose(change: StreamChange): Promise<boolean> {
     const { store } = this
     const result = await store.propose(
