@@ -66,9 +66,9 @@ export default definePlugin({
     ConfigurationReport
   ],
   optional: [Tls, AccessGate, BrowserPages],
-  extends: [HealthCheck],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
+    // Not listed in `extends`: the check does not need this plugin to have started, and `grpc`, which collects it, may start first.
     services.add(HealthCheck, bound =>
       diskSpaceHealth({
         stores: () => storeDirectories(settings, bound.get(Administration)),

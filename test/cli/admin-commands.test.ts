@@ -74,7 +74,7 @@ t.test('a degraded cluster lists the same nodes, and prints its findings to stan
   t.match(stdout, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
   t.match(
     stderr,
-    /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2\.\n$/
+    /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2 -S http:\/\/node-1\S+\n$/
   )
 })
 

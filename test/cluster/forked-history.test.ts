@@ -211,7 +211,7 @@ t.test(
   async t => {
     const expected = {
       title: /^Appends to default are blocked/,
-      remedy: /^Restart b and c, and keep their data[^:]*$/
+      remedy: /^Restart b and c, and keep their data[^:]*\. Then check the status: myelin status -S \S+$/
     }
     t.test('the other member is down, then empty, then registered again', async t => {
       const nodes = createNodes(t)

@@ -48,7 +48,7 @@ t.test('a surviving backup node outside _admin proposes recovery of the whole cl
   await a!.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
   await nodes.settled()
   nodes.crash('a')
-  await untilFindings(nodes, 'b', 'noMajority a default')
+  await untilFindings(nodes, 'b', 'noMajority a _admin,default')
   await until('the remedy names no context', () =>
     /continue-alone -S/.test(b.administration.health().findings[0]!.remedy)
   )
