@@ -99,26 +99,30 @@ function observe({ cluster, context, members, nodes }: Situation, httpPort: numb
 }
 
 t.test('every kind of finding has commands that a shell and the CLI accept, and that reach the right node', async t => {
-  const paths: string[] = []
+  /** The path that each command requested, by its token. A request may arrive after its command has failed. */
+  const paths = new Map<unknown, string>()
   const server = createServer((request, response) => {
-    paths.push(request.url!)
+    paths.set(request.headers['axoniq-access-token'], request.url!)
     response.writeHead(503, { connection: 'close' }).end()
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => void server.close())
   const output: string[] = []
   const print = (text: string) => void output.push(text)
-  const environment = { print, printError: print, commands: [], version: '0' } as unknown as CliEnvironment
+  const printChunks = async (chunks: AsyncIterable<string>) => {
+    for await (const chunk of chunks) print(chunk)
+  }
+  const environment = { print, printChunks, printError: print, commands: [], version: '0' } as unknown as CliEnvironment
   for (const [kind, situation] of Object.entries(SITUATIONS)) {
     const { findings } = new HealthEvaluator().evaluate(observe(situation, (server.address() as AddressInfo).port), 0)
     const { meaning, remedy } = findings.find(finding => finding.kind === kind)!
     const reached: string[] = []
     for (const [line] of `${meaning}. ${remedy}`.matchAll(/(?<=myelin )[a-z][^"]*? -S .*?(?="|\. |$)/g)) {
       const argv = execFileSync('sh', ['-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' }).trimEnd().split('\n')
-      paths.length = 0
+      const token = `${kind}-${reached.length}`
       const asksFirst = argv[0] === 'repair' ? ['--yes'] : []
-      await runCommandLine([...argv, ...asksFirst], environment)
-      reached.push(`${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths[0] ?? '')?.[1] ?? output.at(-1)}`)
+      await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
+      reached.push(`${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`)
     }
     t.same(reached, situation.commands, kind)
   }
