@@ -38,6 +38,7 @@ import { findTlsEnablingProperty, HttpEndpoint, type HttpRoute, HttpRoutes } fro
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics, quarantineMetrics } from './cluster-metrics.js'
 import { contextAdminService } from './context-admin-service.js'
+import { diskMeters, diskSpaceHealth, storeDirectories } from './disk-space.js'
 import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
 import { HealthLog } from './health-log.js'
@@ -129,6 +130,10 @@ export default definePlugin({
     services.bind(FormationStatus, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(FormationStatus)))
     services.add(HealthCheck, bound => upgradeHealth(bound.get(ClusterToken)))
+    const stores = (bound: Services) => () => storeDirectories(settings, bound.get(Administration))
+    const thresholdBytes = settings.number('management.health.diskspace.threshold')
+    services.add(HealthCheck, bound => diskSpaceHealth({ stores: stores(bound), thresholdBytes }))
+    services.add(MetricsSource, bound => diskMeters(() => stores(bound)().values()))
     services.add(HealthCheck, () => configurationHealth(settings))
     services.add(MetricsSource, bound => clusterMetrics(bound.get(Administration)))
     services.add(MetricsSource, bound => statusMetrics(bound.get(Administration)))

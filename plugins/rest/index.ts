@@ -17,7 +17,6 @@ import {
   systemClock
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { resolveJournalDirectory } from '../../src/storage/index.js'
 import {
   AccessGate,
   activeAccessGate,
@@ -35,7 +34,6 @@ import { currentUserRoute, loginRoutes, plainLoginPage } from './access/login-ro
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
 import { logSecuritySettings } from './audit.js'
-import { diskMeters, diskSpaceHealth } from './disk-space.js'
 import { HttpListener } from './http-listener.js'
 import { logMeters } from './meters/log-meters.js'
 import { LoopDelay } from './meters/loop-delay.js'
@@ -46,8 +44,6 @@ import { swaggerRoutes } from './openapi/swagger-routes.js'
 import { NO_DASHBOARD_MESSAGE, rootRoutes, thirdPartyRoute, versionRoute } from './page-route.js'
 import { readinessHealth } from './readiness.js'
 import { type RestOptions, restOptions } from './rest-options.js'
-
-const PREFIX = 'axoniq.axonserver'
 
 /** Opens the HTTP port, and serves the routes of all plugins along with login, OpenAPI and the actuator. */
 export default definePlugin({
@@ -67,14 +63,7 @@ export default definePlugin({
   ],
   optional: [Tls, AccessGate, BrowserPages],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
-  register: ({ services, settings }) => {
-    // Not listed in `extends`: the check does not need this plugin to have started, and `grpc`, which collects it, may start first.
-    services.add(HealthCheck, bound =>
-      diskSpaceHealth({
-        stores: () => storeDirectories(settings, bound.get(Administration)),
-        thresholdBytes: settings.number('management.health.diskspace.threshold')
-      })
-    )
+  register: ({ services }) => {
     services.bind(DashboardAddress, () => ({}))
     services.bind(HttpEndpoint, () => ({}))
   },
@@ -156,7 +145,6 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
   const info = services.get(KernelInfo)
   const administration = services.get(Administration)
   const logging = services.get(LoggerControl)
-  const stores = () => storeDirectories(settings, administration)
   const app = {
     name: productName(services, settings),
     description: settings.string('info.app.description') ?? info.product,
@@ -176,13 +164,7 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
     showsDetails: options.showsDetails,
     healthCode: options.healthCode,
     probes: options.probes,
-    sources: [
-      ...services.all(MetricsSource),
-      processMeters(info),
-      diskMeters(() => stores().values()),
-      logMeters(logging),
-      http
-    ],
+    sources: [...services.all(MetricsSource), processMeters(info), logMeters(logging), http],
     seriesLimits: {
       seriesMax: settings.number('myelin.metrics.series-max'),
       bytesMax: settings.number('myelin.metrics.size-max')
@@ -204,20 +186,4 @@ function productName(services: Services, settings: Settings): string {
 
 function productVersion(services: Services, settings: Settings): string {
   return settings.string('info.app.version') ?? services.get(KernelInfo).protocolVersion
-}
-
-/** Maps each store's name in the health details to its directory. All contexts store their events under the same directory. */
-function storeDirectories(settings: Settings, administration: Administration): ReadonlyMap<string, string> {
-  const events = settings.string(`${PREFIX}.event.storage`)!
-  const state = settings.string(`${PREFIX}.controldb-path`)!
-  return new Map([
-    ...administration
-      .contexts()
-      .flatMap(({ context }) => [
-        [`${context}-event`, events] as const,
-        [`${context}-snapshot`, state] as const
-      ]),
-    ['state', state],
-    ['journal', resolveJournalDirectory(settings)]
-  ])
 }

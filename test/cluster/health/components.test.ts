@@ -10,13 +10,28 @@ import {
 import { type HealthCheck, healthOf, ManualClock, type Problem } from '../../../src/kernel/index.js'
 
 function problem(changes: Partial<Problem> = {}) {
-  return { component: 'test', severity: 'degraded', title: 'It fails', meaning: 'Why', remedy: 'Fix it', ...changes } as const
+  return {
+    component: 'test',
+    severity: 'degraded',
+    title: 'It fails',
+    meaning: 'Why',
+    remedy: 'Fix it',
+    ...changes
+  } as const
 }
 
 /** Builds node a's view of a cluster whose nodes report these problems. A node without a list is down. */
 function observe(byNode: Record<string, ReturnType<typeof problem>[] | undefined>): ClusterObservation {
   const nodes = Object.entries(byNode).map(([name, problems]) => ({
-    ...{ name, hostName: name, internalHostName: name, grpcPort: 1, httpPort: 2, grpcInternalPort: 3, tags: {} },
+    ...{
+      name,
+      hostName: name,
+      internalHostName: name,
+      grpcPort: 1,
+      httpPort: 2,
+      grpcInternalPort: 3,
+      tags: {}
+    },
     ...{ connected: problems !== undefined, isEmpty: false, problems: limitProblems(problems ?? []) }
   }))
   return { node: 'a', nodes, contexts: [] }
@@ -52,8 +67,12 @@ t.test('a problem in one context never makes a component DOWN', async t => {
 
 t.test('a tenant can neither inflate the report nor push out the problems of others', async t => {
   const text = `\u001b[2J\n\u202e${'x'.repeat(100_000)}`
-  const hostile = (context: string) => problem({ context, title: text, meaning: text, remedy: text, command: [text] })
-  const flood = limitProblems([...Array.from({ length: 5000 }, () => hostile('loud')), problem({ context: 'quiet' })])
+  const hostile = (context: string) =>
+    problem({ context, title: text, meaning: text, remedy: text, command: [text] })
+  const flood = limitProblems([
+    ...Array.from({ length: 5000 }, () => hostile('loud')),
+    problem({ context: 'quiet' })
+  ])
   t.equal(flood.length, PROBLEMS_PER_KIND_MAX + 1)
   t.match(flood, [{ context: 'loud', omitted: 5000 - PROBLEMS_PER_KIND_MAX }, { context: 'quiet' }])
   t.notMatch(JSON.stringify(flood), /\\u001b|\\n|\u202e|command/)
@@ -64,26 +83,34 @@ t.test('a tenant can neither inflate the report nor push out the problems of oth
   t.ok(JSON.stringify(many).length < 300_000)
 })
 
-t.test('a problem that several nodes report is one finding, which only callers with a role in its context see', async t => {
-  const shared = problem({ context: 'x', isClusterWide: true, command: ['processors', "it's"] })
-  const facts = observe({ a: [], b: [shared, problem({ severity: 'broken' })], c: [shared] })
-  const { severity, findings } = new HealthEvaluator().evaluate(facts, 0)
-  t.equal(severity, 'broken')
-  t.same(
-    findings.map(({ title, remedy }) => [title, remedy]),
-    [
-      ['It fails on b', 'Fix it. Then check the status: myelin status -S http://a:2'],
-      ['It fails', `Fix it: myelin processors 'it'\\''s' -S http://b:2`]
-    ]
-  )
-  t.equal(new HealthEvaluator().evaluate(observe({ a: [shared] }), 0, name => name !== 'x').severity, 'works')
-})
+t.test(
+  'a problem that several nodes report is one finding, which only callers with a role in its context see',
+  async t => {
+    const shared = problem({ context: 'x', isClusterWide: true, command: ['processors', "it's"] })
+    const facts = observe({ a: [], b: [shared, problem({ severity: 'broken' })], c: [shared] })
+    const { severity, findings } = new HealthEvaluator().evaluate(facts, 0)
+    t.equal(severity, 'broken')
+    t.same(
+      findings.map(({ title, remedy }) => [title, remedy]),
+      [
+        ['It fails on b', 'Fix it. Then check the status: myelin status -S http://a:2'],
+        ['It fails', `Fix it: myelin processors 'it'\\''s' -S http://b:2`]
+      ]
+    )
+    t.equal(
+      new HealthEvaluator().evaluate(observe({ a: [shared] }), 0, name => name !== 'x').severity,
+      'works'
+    )
+  }
+)
 
 t.test('a symptom becomes a finding only if it lasts and has no known cause', async t => {
   const symptom = problem({ kind: 'peerDisconnected', symptomOf: { node: 'c' } })
   const evaluator = new HealthEvaluator()
-  const kinds = (facts: ClusterObservation, nowMs: number) => evaluator.evaluate(facts, nowMs).findings.map(({ kind }) => kind)
-  for (const nowMs of [0, 60_000]) t.same(kinds(observe({ a: [], b: [symptom], c: undefined }), nowMs), ['nodeSilent'])
+  const kinds = (facts: ClusterObservation, nowMs: number) =>
+    evaluator.evaluate(facts, nowMs).findings.map(({ kind }) => kind)
+  for (const nowMs of [0, 60_000])
+    t.same(kinds(observe({ a: [], b: [symptom], c: undefined }), nowMs), ['nodeSilent'])
   t.same(kinds(observe({ a: [], b: [symptom], c: [] }), 61_000), [])
   t.same(kinds(observe({ a: [], b: [symptom], c: [] }), 66_000), ['peerDisconnected'])
 })

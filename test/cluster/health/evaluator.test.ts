@@ -114,7 +114,8 @@ t.test(
     const lost = context('x', null, p('a', 'unreachable'), backup('b'))
     const admin = context('_admin', null, p('a', 'unreachable'), p('c'))
     const http = { scheme: 'https', contextPath: '/myelin' } as const
-    for (const { remedy } of new HealthEvaluator().evaluate({ ...cluster(admin, lost), node: 'b', http }, 0).findings)
+    for (const { remedy } of new HealthEvaluator().evaluate({ ...cluster(admin, lost), node: 'b', http }, 0)
+      .findings)
       t.match(remedy, /continue-alone -S https:\/\/b:8024\/myelin$/)
   }
 )

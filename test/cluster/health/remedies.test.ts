@@ -26,7 +26,14 @@ interface Situation {
 const VERIFY = ['status a']
 const DOWN = { connected: false }
 const corrupt = { group: 1, ranges: [[3, 4] as [number, number]], isClosed: false }
-const fork = { node: 'b', peer: 'a', peerId: 1, head: { index: 5, term: 2 }, peerHead: { index: 6, term: 3 }, isOutdated: false }
+const fork = {
+  node: 'b',
+  peer: 'a',
+  peerId: 1,
+  head: { index: 5, term: 2 },
+  peerHead: { index: 6, term: 3 },
+  isOutdated: false
+}
 const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> = {
   notJoined: { cluster: { notJoined: 'no peer responds' }, commands: VERIFY },
   noMajority: {
@@ -51,13 +58,19 @@ const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> = {
   copyStopped: { members: { b: { state: 'stopped' } }, commands: VERIFY },
   copyLate: { members: { b: { state: 'lagging' } }, commands: VERIFY },
   copyIncomplete: { members: { b: { state: 'catchingUp' } }, commands: ['contexts d'] },
-  storeHeld: { members: { b: { held: { group: 1, isFirst: false, reason: 'verifying' } } }, commands: VERIFY },
+  storeHeld: {
+    members: { b: { held: { group: 1, isFirst: false, reason: 'verifying' } } },
+    commands: VERIFY
+  },
   oldEventsMissing: { context: { lacksOldEvents: true }, commands: VERIFY },
   changeFailing: {
     nodes: { b: { failing: [{ context: 'x', reason: 'see "myelin quarantine"' }] } },
     commands: ['quarantine b']
   },
-  storageFailed: { nodes: { b: { failing: [{ context: 'x', reason: 'EIO', work: 'storage' }] } }, commands: VERIFY },
+  storageFailed: {
+    nodes: { b: { failing: [{ context: 'x', reason: 'EIO', work: 'storage' }] } },
+    commands: VERIFY
+  },
   splitCluster: {
     cluster: { split: { otherClusterNodes: ['e'], disputedNodes: ['c'], suspendedCluster: undefined } },
     commands: VERIFY
@@ -70,7 +83,10 @@ const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> = {
     members: { b: { corrupt: { ...corrupt, isClosed: true, problem: 'refused' } } },
     commands: ['delete-node-from-context d', 'add-node-to-context d']
   },
-  eventsUnreadable: { members: { a: { corrupt }, b: { corrupt }, c: { corrupt } }, commands: ['repair a', 'repair a'] },
+  eventsUnreadable: {
+    members: { a: { corrupt }, b: { corrupt }, c: { corrupt } },
+    commands: ['repair a', 'repair a']
+  },
   scrubFailing: { nodes: { b: { scrubProblem: 'overdue' } }, commands: ['scrub b'] },
   historyForked: {
     context: { forks: [{ ...fork, kind: 'diverged' }] },
@@ -82,48 +98,81 @@ const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> = {
 
 /** The nodes share one HTTP port and differ in their context paths, which need quoting in a shell. */
 function observe({ cluster, context, members, nodes }: Situation, httpPort: number): ClusterObservation {
-  const member = (node: string): MemberObservation => ({ node, role: 'PRIMARY', state: 'healthy', ...members?.[node] })
+  const member = (node: string): MemberObservation => ({
+    node,
+    role: 'PRIMARY',
+    state: 'healthy',
+    ...members?.[node]
+  })
   return {
     node: 'a',
     nodes: ['a', 'b', 'c', 'd'].map(name => ({
       ...{ name, hostName: '127.0.0.1', internalHostName: name, grpcPort: 1, grpcInternalPort: 2, httpPort },
-      ...{ tags: {}, connected: true, isEmpty: false, http: { scheme: 'http', contextPath: `/${name}/$it's` } as const },
+      ...{
+        tags: {},
+        connected: true,
+        isEmpty: false,
+        http: { scheme: 'http', contextPath: `/${name}/$it's` } as const
+      },
       ...nodes?.[name]
     })),
     contexts: [
       { context: '_admin', leader: 'd', primaries: 1, backupsNeeded: 0, members: [member('d')] },
-      { context: 'x', leader: 'a', primaries: 3, backupsNeeded: 0, members: ['a', 'b', 'c'].map(member), ...context }
+      {
+        context: 'x',
+        leader: 'a',
+        primaries: 3,
+        backupsNeeded: 0,
+        members: ['a', 'b', 'c'].map(member),
+        ...context
+      }
     ],
     ...cluster
   }
 }
 
-t.test('every kind of finding has commands that a shell and the CLI accept, and that reach the right node', async t => {
-  /** The path that each command requested, by its token. A request may arrive after its command has failed. */
-  const paths = new Map<unknown, string>()
-  const server = createServer((request, response) => {
-    paths.set(request.headers['axoniq-access-token'], request.url!)
-    response.writeHead(503, { connection: 'close' }).end()
-  }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.teardown(() => void server.close())
-  const output: string[] = []
-  const print = (text: string) => void output.push(text)
-  const printChunks = async (chunks: AsyncIterable<string>) => {
-    for await (const chunk of chunks) print(chunk)
-  }
-  const environment = { print, printChunks, printError: print, commands: [], version: '0' } as unknown as CliEnvironment
-  for (const [kind, situation] of Object.entries(SITUATIONS)) {
-    const { findings } = new HealthEvaluator().evaluate(observe(situation, (server.address() as AddressInfo).port), 0)
-    const { meaning, remedy } = findings.find(finding => finding.kind === kind)!
-    const reached: string[] = []
-    for (const [line] of `${meaning}. ${remedy}`.matchAll(/(?<=myelin )[a-z][^"]*? -S .*?(?="|\. |$)/g)) {
-      const argv = execFileSync('sh', ['-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' }).trimEnd().split('\n')
-      const token = `${kind}-${reached.length}`
-      const asksFirst = argv[0] === 'repair' ? ['--yes'] : []
-      await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
-      reached.push(`${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`)
+t.test(
+  'every kind of finding has commands that a shell and the CLI accept, and that reach the right node',
+  async t => {
+    /** The path that each command requested, by its token. A request may arrive after its command has failed. */
+    const paths = new Map<unknown, string>()
+    const server = createServer((request, response) => {
+      paths.set(request.headers['axoniq-access-token'], request.url!)
+      response.writeHead(503, { connection: 'close' }).end()
+    }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    t.teardown(() => void server.close())
+    const output: string[] = []
+    const print = (text: string) => void output.push(text)
+    const printChunks = async (chunks: AsyncIterable<string>) => {
+      for await (const chunk of chunks) print(chunk)
     }
-    t.same(reached, situation.commands, kind)
+    const environment = {
+      print,
+      printChunks,
+      printError: print,
+      commands: [],
+      version: '0'
+    } as unknown as CliEnvironment
+    for (const [kind, situation] of Object.entries(SITUATIONS)) {
+      const { findings } = new HealthEvaluator().evaluate(
+        observe(situation, (server.address() as AddressInfo).port),
+        0
+      )
+      const { meaning, remedy } = findings.find(finding => finding.kind === kind)!
+      const reached: string[] = []
+      for (const [line] of `${meaning}. ${remedy}`.matchAll(/(?<=myelin )[a-z][^"]*? -S .*?(?="|\. |$)/g)) {
+        const argv = execFileSync('sh', ['-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' })
+          .trimEnd()
+          .split('\n')
+        const token = `${kind}-${reached.length}`
+        const asksFirst = argv[0] === 'repair' ? ['--yes'] : []
+        await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
+        reached.push(
+          `${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`
+        )
+      }
+      t.same(reached, situation.commands, kind)
+    }
   }
-})
+)

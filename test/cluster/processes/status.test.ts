@@ -3,8 +3,8 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import type { HealthReport } from '../../../src/cluster/index.js'
 import { BytesClient } from '../../../bench/client.js'
+import type { HealthReport } from '../../../src/cluster/index.js'
 import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { allSettled, ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { shippedServer } from '../../support/shipped-server.js'
@@ -34,7 +34,9 @@ t.test('every node of a real cluster reports the true status', async t => {
   const plugin = join(t.testdir({ 'plugin.mjs': PLUGIN }), 'plugin.mjs')
   const [a, b, c] = await Promise.all([
     cluster.start('a'),
-    cluster.start('b', { properties: { 'server.servlet.context-path': '/ops', 'myelin.plugins': `+${plugin}` } }),
+    cluster.start('b', {
+      properties: { 'server.servlet.context-path': '/ops', 'myelin.plugins': `+${plugin}` }
+    }),
     cluster.start('c')
   ])
   const urls = [a.url, `${b.url}/ops`, c.url] as const
@@ -43,19 +45,28 @@ t.test('every node of a real cluster reports the true status', async t => {
   const componentsOf = async (url: string) =>
     (await get<{ components: Record<string, { status: string }> }>(`${url}/actuator/health`)).components
   const untilKinds = (url: string, kinds: string) =>
-    until(`${url} reports "${kinds}"`, async () => (await findingsOf(url)).map(({ kind }) => kind).sort().join() === kinds)
+    until(
+      `${url} reports "${kinds}"`,
+      async () =>
+        (await findingsOf(url))
+          .map(({ kind }) => kind)
+          .sort()
+          .join() === kinds
+    )
   const runPrinted = async (url: string, kind: string) => {
     const { output } = await runMyelin(['status', '-S', url])
     const { title } = (await findingsOf(url)).find(finding => finding.kind === kind)!
     const line = output.split('\n').findLast(text => text.startsWith(title))!
     const args = line.slice(line.lastIndexOf(': myelin ') + ': myelin '.length)
-    return (await promisify(execFile)('sh', ['-c', `"$0" "$1" ${args}`, process.execPath, shippedServer()])).stdout
+    return (await promisify(execFile)('sh', ['-c', `"$0" "$1" ${args}`, process.execPath, shippedServer()]))
+      .stdout
   }
   await cluster.run('a', 'init-cluster')
   t.equal((await cluster.run('a', 'status')).output, 'OK - all is well\n')
   t.match(await get(`${a.url}/actuator/health`), { status: 'UP' })
   const { internal } = await cluster.ports('a')
-  for (const url of urls.slice(1)) await runMyelin(['register-node', '-S', url, '-h', `localhost:${internal}`])
+  for (const url of urls.slice(1))
+    await runMyelin(['register-node', '-S', url, '-h', `localhost:${internal}`])
   for (const url of urls) await allSettled(url)
   for (const url of urls) await untilKinds(url, '')
 
@@ -65,7 +76,8 @@ t.test('every node of a real cluster reports the true status', async t => {
     const polls = urls.map(async url => {
       while (isPolling) {
         for (const { title } of await findingsOf(url)) alarms.add(title)
-        for (const [name, { status }] of Object.entries(await componentsOf(url))) if (status !== 'UP') alarms.add(name)
+        for (const [name, { status }] of Object.entries(await componentsOf(url)))
+          if (status !== 'UP') alarms.add(name)
       }
     })
     for (const node of ['b', 'c', 'a'])
@@ -88,11 +100,33 @@ t.test('every node of a real cluster reports the true status', async t => {
   await t.test("a tenant's failing processor and stream are findings, and fail no probe", async t => {
     const [client, events] = [new GrpcClient(b.grpcPort, 'default'), new BytesClient(a.address)]
     const platform = client.platformStream()
-    platform.send({ $case: 'register', value: { clientId: '1@shop', componentName: 'shop', tags: {}, version: '4.6' } })
-    const segment = { segmentId: 0, caughtUp: false, replaying: false, onePartOf: 1, tokenPosition: 0, errorState: 'boom' }
+    platform.send({
+      $case: 'register',
+      value: { clientId: '1@shop', componentName: 'shop', tags: {}, version: '4.6' }
+    })
+    const segment = {
+      segmentId: 0,
+      caughtUp: false,
+      replaying: false,
+      onePartOf: 1,
+      tokenPosition: 0,
+      errorState: 'boom'
+    }
     const info = {
-      ...{ processorName: 'orders\n', mode: 'Tracking', activeThreads: 1, availableThreads: 0, running: true, error: true },
-      ...{ segmentStatus: [segment], tokenStoreIdentifier: '', isStreamingProcessor: true, loadBalancingStrategyName: '' }
+      ...{
+        processorName: 'orders\n',
+        mode: 'Tracking',
+        activeThreads: 1,
+        availableThreads: 0,
+        running: true,
+        error: true
+      },
+      ...{
+        segmentStatus: [segment],
+        tokenStoreIdentifier: '',
+        isStreamingProcessor: true,
+        loadBalancingStrategyName: ''
+      }
     }
     const reporting = setInterval(() => platform.send({ $case: 'eventProcessorInfo', value: info }), 200)
     const stream = StreamClient.over(events).open('mail', streamProperties())
@@ -105,7 +139,10 @@ t.test('every node of a real cluster reports the true status', async t => {
       t.match(await runPrinted(c.url, 'processorFailing'), /orders.*boom/s)
       const metrics = await (await fetch(`${c.url}/actuator/prometheus`)).text()
       t.match(metrics, /^myelin_status\{.*\} 1/m)
-      t.match(metrics, /^myelin_status_finding\{.*context="default".*kind="streamFailing".*severity="warning".*\} 1/m)
+      t.match(
+        metrics,
+        /^myelin_status_finding\{.*context="default".*kind="streamFailing".*severity="warning".*\} 1/m
+      )
       t.match(metrics, /^myelin_replicas_intact\{.*context="default".*\} 3/m)
     } finally {
       clearInterval(reporting)

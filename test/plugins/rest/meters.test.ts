@@ -1,5 +1,5 @@
 import t from 'tap'
-import { diskMeters } from '../../../plugins/rest/disk-space.js'
+import { diskMeters } from '../../../plugins/cluster/disk-space.js'
 import { logMeters } from '../../../plugins/rest/meters/log-meters.js'
 import { processMeters } from '../../../plugins/rest/meters/process-meters.js'
 import { RequestMeters } from '../../../plugins/rest/meters/request-meters.js'

@@ -166,18 +166,30 @@ t.test('also reports a CA that expires soon', async t => {
   })
 })
 
-t.test('an expired CA in the chain is critical, although the certificate and another CA are valid', async t => {
-  const day = 24 * 60 * 60_000
-  const { directory, authority, ports } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
-  const other = issueCertificate({ name: 'Other', hosts: [], use: 'authority', days: 365, nowMs: Date.now() })
-  writeFileSync(join(directory, 'clients.pem'), authority.issued.certificate + other.certificate)
-  await eventually(() => ports.ports[0]!.material.authority!.subject.includes('Other'), 'the file is reloaded')
-  const later = { ...systemClock, now: () => Date.now() + 11 * day }
-  t.match(await tlsHealth(ports, later).check(), {
-    status: 'WARN',
-    problems: [{ kind: 'certificateExpired', severity: 'broken', title: /Authority ca/ }]
-  })
-})
+t.test(
+  'an expired CA in the chain is critical, although the certificate and another CA are valid',
+  async t => {
+    const day = 24 * 60 * 60_000
+    const { directory, authority, ports } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
+    const other = issueCertificate({
+      name: 'Other',
+      hosts: [],
+      use: 'authority',
+      days: 365,
+      nowMs: Date.now()
+    })
+    writeFileSync(join(directory, 'clients.pem'), authority.issued.certificate + other.certificate)
+    await eventually(
+      () => ports.ports[0]!.material.authority!.subject.includes('Other'),
+      'the file is reloaded'
+    )
+    const later = { ...systemClock, now: () => Date.now() + 11 * day }
+    t.match(await tlsHealth(ports, later).check(), {
+      status: 'WARN',
+      problems: [{ kind: 'certificateExpired', severity: 'broken', title: /Authority ca/ }]
+    })
+  }
+)
 
 t.test('the CA for client certificates can be replaced without a restart', async t => {
   const {

@@ -1,13 +1,16 @@
 import { type StatsFs, statfsSync, statSync } from 'node:fs'
 import { stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import type { Administration } from '../../src/cluster/index.js'
 import {
   gauge,
   type HealthCheck,
   healthOf,
   type MetricsSource,
-  type Problem
+  type Problem,
+  type Settings
 } from '../../src/kernel/index.js'
+import { resolveJournalDirectory } from '../../src/storage/index.js'
 
 export interface DiskSpaceOptions {
   /** Returns the directory of each store by its name, such as `default-event`. */
@@ -121,4 +124,23 @@ function deviceOf(path: string): number | undefined {
   } catch {
     return undefined
   }
+}
+
+/** Maps each store's name in the health details to its directory. All contexts store their events under the same directory. */
+export function storeDirectories(
+  settings: Settings,
+  administration: Administration
+): ReadonlyMap<string, string> {
+  const events = settings.string('axoniq.axonserver.event.storage')!
+  const state = settings.string('axoniq.axonserver.controldb-path')!
+  return new Map([
+    ...administration
+      .contexts()
+      .flatMap(({ context }) => [
+        [`${context}-event`, events] as const,
+        [`${context}-snapshot`, state] as const
+      ]),
+    ['state', state],
+    ['journal', resolveJournalDirectory(settings)]
+  ])
 }
