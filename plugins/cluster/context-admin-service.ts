@@ -62,6 +62,7 @@ export function contextAdminService(administration: Administration): GrpcService
       {
         ...clusterMethodOptions('AUTHENTICATED'),
         kind: 'serverStream',
+        isEndless: true,
         path: `${SERVICE}/SubscribeContextUpdates`,
         open: call => updates.subscribe(call)
       }

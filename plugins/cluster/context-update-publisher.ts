@@ -1,6 +1,6 @@
 import type { Administration, ContextDescription } from '../../src/cluster/index.js'
 import { ContextUpdate, ContextUpdateType } from '../../src/wire/generated/admin.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { type StreamCall, type StreamListener, streamClosedError } from '../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../src/wire/index.js'
 
 /** Notifies subscribed clients when contexts are created, updated or deleted. */
@@ -27,9 +27,9 @@ export class ContextUpdatePublisher {
     }
   }
 
-  /** Completes all subscriptions at shutdown. Clients then resubscribe on other nodes. */
+  /** Ends all subscriptions at shutdown. Clients then resubscribe on other nodes. */
   end(): void {
-    for (const subscriber of this.#subscribers) subscriber.call.end()
+    for (const subscriber of this.#subscribers) subscriber.call.fail(streamClosedError())
     this.#subscribers.clear()
   }
 }

@@ -70,6 +70,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       path: `${SERVICE}/ListEvents`,
       operation: 'LIST_EVENTS',
       kind: 'bidiStream',
+      isEndless: true,
       place: 'store',
       placeOf: first => (requestsLeaderRead(first) ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call))

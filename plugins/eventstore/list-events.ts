@@ -1,6 +1,6 @@
 import type { ContextStore, EventTracker } from '../../src/eventstore/index.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { type StreamCall, type StreamListener, streamClosedError } from '../../src/wire/grpc/index.js'
 import { requestDecoder } from '../../src/wire/index.js'
 import { StreamMemory } from './stream-memory.js'
 
@@ -36,8 +36,7 @@ export class ListEventsCall implements StreamListener {
       batchSent: () => this.#memory.batchSent(),
       end: error => {
         this.#memory.close()
-        if (error === undefined) this.call.end()
-        else this.call.fail(error)
+        this.call.fail(error ?? streamClosedError())
       }
     })
     const tracker = this.#tracker

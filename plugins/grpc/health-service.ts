@@ -37,6 +37,7 @@ export class HealthService implements GrpcService {
     }),
     {
       kind: 'serverStream' as const,
+      isEndless: true,
       path: `${PATH}/Watch`,
       anyContext: true,
       operation: 'OPEN' as const,

@@ -1,4 +1,4 @@
-import type { StreamCall, StreamListener, StreamMethod } from '../../src/wire/grpc/index.js'
+import { type StreamCall, type StreamListener, type StreamMethod, streamClosedError } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
 import { admit, GrpcStatus } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'
@@ -9,6 +9,7 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
   readonly #method: StreamMethod
   #listener: StreamListener | undefined
   #received = 0
+  #isHalfClosed = false
 
   constructor(
     call: TransportCall,
@@ -43,6 +44,7 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
 
   onEnd(): void {
     if (this.isEnded || this.cancelled) return
+    this.#isHalfClosed = true
     if (this.#received === 0 && this.#method.kind === 'serverStream') this.abort(messageCountError('none'))
     else this.guarded(() => this.#listener?.onHalfClose())
   }
@@ -62,8 +64,13 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     return this.call.unsentBytes
   }
 
+  /** Enforces `StreamMethod.isEndless`. Every call passes through here, on both transports, even if an older node is serving it. */
   end(): void {
-    this.finish(GrpcStatus.OK, 'OK')
+    const { kind, isEndless, mayComplete } = this.#method
+    // The client of a server stream half-closes with its request, which says nothing about when the responses should end.
+    const isRequested = this.#isHalfClosed && kind !== 'serverStream'
+    if (isEndless && !mayComplete && !isRequested) this.fail(streamClosedError())
+    else this.finish(GrpcStatus.OK, 'OK')
   }
 
   pause(): void {

@@ -28,6 +28,7 @@ export function commandService(
       {
         path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
+        isEndless: true,
         operation: 'HANDLE_COMMANDS',
         open: call => serveHandler(call, commands.openHandlerStream(call.context, call), PROTOCOL, options)
       },

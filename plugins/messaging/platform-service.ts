@@ -54,6 +54,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
       {
         path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
+        isEndless: true,
         operation: 'AUTHENTICATED',
         open: call => openStream(call, messaging, log)
       }

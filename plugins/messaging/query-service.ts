@@ -44,6 +44,7 @@ export function queryService(
       {
         path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
+        isEndless: true,
         operation: 'HANDLE_QUERIES',
         open: call => serveHandler(call, queries.openHandlerStream(call.context, call), PROTOCOL, options)
       },
@@ -57,6 +58,7 @@ export function queryService(
       {
         path: `${SERVICE}/Subscription`,
         kind: 'bidiStream',
+        isEndless: true,
         operation: 'DISPATCH_SUBSCRIPTION_QUERY',
         open: call =>
           subscriptionIntake.wrap(queries.openSubscription(call.context, call, clientIdOf(call)), call)

@@ -49,6 +49,9 @@ function searchService(eventStore: EventStore, searches: SearchManager): GrpcSer
         path: '/io.axoniq.axonserver.grpc.event.EventStore/QueryEvents',
         operation: 'SEARCH_EVENTS',
         kind: 'bidiStream',
+        isEndless: true,
+        // A search completes after its last row unless it is live, and the protocol completes any search at its time limit.
+        mayComplete: true,
         place: 'store',
         placeOf: first => (decodeMessage(QueryEventsRequest, first).forceReadFromLeader ? 'leader' : 'store'),
         contextOf: first => decodeMessage(QueryEventsRequest, first).contextName,

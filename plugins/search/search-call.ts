@@ -1,7 +1,7 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
 import type { Timer } from '../../src/kernel/index.js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { type StreamCall, type StreamListener, streamClosedError } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
 import type { Evaluator } from './evaluator.js'
 import type { EvaluatorBacklog } from './evaluator-steps.js'
@@ -55,9 +55,9 @@ export class SearchCall implements StreamListener {
     if (this.#admitted !== undefined) return
     const { searches } = this
     this.#admitted = searches.admit(this)
-    this.#deadline = searches.clock.after(searches.limits.timeoutMs, () => this.end())
+    this.#deadline = searches.clock.after(searches.limits.timeoutMs, () => this.#complete())
     this.#run(request).then(
-      () => this.end(),
+      () => this.#complete(),
       (error: unknown) => this.#fail(error)
     )
   }
@@ -68,7 +68,7 @@ export class SearchCall implements StreamListener {
   }
 
   onHalfClose(): void {
-    this.end()
+    this.#complete()
   }
 
   onCancel(): void {
@@ -78,7 +78,14 @@ export class SearchCall implements StreamListener {
     this.#wake()
   }
 
+  /** Ends the search with AXONIQ-1400, because this node no longer serves it. OK would pass the rows so far off as the whole result. */
   end(): void {
+    if (this.#ended.signal.aborted) return
+    this.onCancel()
+    this.call.fail(streamClosedError())
+  }
+
+  #complete(): void {
     if (this.#ended.signal.aborted) return
     this.onCancel()
     this.call.end()

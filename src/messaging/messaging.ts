@@ -165,7 +165,7 @@ export class Messaging {
     this.peers?.links.closeContext(context, end)
     this.commands.closeContext(context, end)
     this.queries.closeContext(context, end)
-    this.platform.closeContext(context, isElsewhere ? end : { reason: end.reason })
+    this.platform.closeContext(context, end)
   }
 
   /** Completes the work in progress and moves clients to other nodes, within `timeoutMs`. Call before `stop`; see `drainNode`. */

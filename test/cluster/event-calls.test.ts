@@ -156,7 +156,8 @@ t.test('clients of a node with a full disk read from an up-to-date replica on an
 
   full.disk.fs.spaceBytes = 0
   for (let i = 1; i < 4; i++) t.equal(await leaderPort.append('x', i), 'OK')
-  await until('the stream ends, so that the client reopens it', () => tracking.outcome === 'OK')
+  await until('the stream ends, so that the client reopens it', () => tracking.outcome !== undefined)
+  t.match(tracking.outcome, /AXONIQ-1400/)
   t.equal(await port.lastToken(), 3)
   t.equal(await port.aggregate('x'), 4)
   const again = port.track()
@@ -201,7 +202,7 @@ t.test('a node whose replication group has stopped forwards reads and streams to
   )
   t.equal(await port.append('x', 1), 'OK')
   await until('the stream ends, because it would get no more events', () => tracking.outcome !== undefined)
-  t.equal(tracking.outcome, 'OK')
+  t.match(tracking.outcome, /AXONIQ-1400/)
   const again = port.track()
   await until('another node serves the stream', () => again.messages.length === 2)
   t.equal(await port.lastToken(), 1)

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import t from 'tap'
 
 /** Clients must work the same over either transport. These suites normally use our own transport, and are repeated here over grpc-js. */
-const suites = ['axon-framework', 'grpc-interop', 'node-stubs', 'python-clients']
+const suites = ['axon-framework', 'endless-streams', 'grpc-interop', 'node-stubs', 'python-clients']
 // This suite takes longer than the others together, and `axon-framework` uses the same connector.
 if (process.env.CI_FULL === '1') suites.push('java-connector')
 const env = { ...process.env, MYELIN_GRPC_TRANSPORT: 'grpc-js' }

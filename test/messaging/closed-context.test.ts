@@ -19,7 +19,7 @@ t.test('callers receive an error when their context is removed', async t => {
   const { platform, caller, subscriber } = closed(false)
   for (const { error } of [caller, subscriber])
     t.match(error, { code: 'AXONIQ-1302', message: /been removed/ })
-  t.equal(platform.ended, 'ended')
+  t.match(platform.error, { code: 'AXONIQ-1302' })
 })
 
 t.test('callers are redirected when this node no longer serves their context', async t => {

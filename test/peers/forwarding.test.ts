@@ -352,7 +352,7 @@ t.test('a stream from the leader ends when another node becomes the leader', asy
     t.equal(caller.outcome, undefined)
     nodes.elect(nodes.b)
     await nodes.settle()
-    t.equal(caller.outcome, 'OK')
+    t.match(caller.outcome, /AXONIQ-1400/)
     const own = nodes[name].open(TRACK)
     own.send('from anybody')
     await nodes.settle()
@@ -372,7 +372,7 @@ t.test('a stream from the local replica ends when that replica falls behind', as
   t.same(nodes.b.streams[0]!.received, ['from anybody'])
   nodes.b.routes.learn({ store: 'a' })
   await nodes.settle()
-  t.equal(caller.outcome, 'OK')
+  t.match(caller.outcome, /AXONIQ-1400/)
 })
 
 t.test('a stopping node ends all proxied streams, including those opened during shutdown', async t => {
@@ -387,8 +387,8 @@ t.test('a stopping node ends all proxied streams, including those opened during 
   const meanwhile = nodes.c.open(TRACK)
   meanwhile.send('from the leader')
   await nodes.settle()
-  t.same([before.outcome, meanwhile.outcome], ['OK', 'OK'])
-  t.same(nodes.b.streams[0]!.received, ['from 0', '(half-close)'])
+  t.match([before.outcome, meanwhile.outcome], [/AXONIQ-1400/, /AXONIQ-1400/])
+  t.same(nodes.b.streams[0]!.received, ['from 0', '(cancel)'])
 })
 
 t.test('a stream buffers its requests while it waits for a node to serve it', async t => {

@@ -59,6 +59,8 @@ export function streamService(
         kind: 'bidiStream',
         place: 'leader',
         isEndless: true,
+        // After DeleteStream, only OK stops Axon Framework from reopening the stream, which would create it again.
+        mayComplete: true,
         finalAnswers: () => new OpenSegmentTracker(),
         open: call => new OpenStreamCall(call, eventStore.get(call.context))
       },

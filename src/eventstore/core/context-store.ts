@@ -153,13 +153,13 @@ export class ContextStore implements ApiServices {
     }
   }
 
-  /** Ends every open stream with status OK, and rejects in-flight reads and later calls with `reason` (AXONIQ-6000). */
+  /** Ends every open stream, and rejects in-flight reads and later calls with `reason` (AXONIQ-6000). */
   closeStreams(reason = `Context ${this.name} is being removed or the server is stopping`): void {
     this.#state.close(reason)
     this.endStreams()
   }
 
-  /** Ends every open stream with status OK. Appends are still accepted until another node becomes leader. */
+  /** Ends every open stream; clients receive AXONIQ-1400. Appends are still accepted until another node becomes leader. */
   endStreams(): void {
     this.#streams.abort()
     for (const tracker of [...this.#trackers]) tracker.close()

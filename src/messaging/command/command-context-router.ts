@@ -6,6 +6,7 @@ import {
   scanResponse,
   wrappedSize
 } from '../../wire/index.js'
+import type { ContextCloseReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
 import {
@@ -133,8 +134,8 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     }
   }
 
-  override close(reason: string, error: unknown): void {
-    super.close(reason, error)
+  override close(end: ContextCloseReason): void {
+    super.close(end)
     this.awaited.close()
   }
 

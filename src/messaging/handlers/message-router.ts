@@ -1,7 +1,6 @@
 import type { Timer } from '../../kernel/index.js'
-import type { ContextCloseReason } from '../context-close-reason.js'
+import { type ContextCloseReason, nodeStoppedReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import { nodeStoppingError } from '../shutdown-gate.js'
 import type { Handler, HandlerDirectory, HandlerRegistration } from './handler.js'
 import type { HandlerStream } from './handler-stream.js'
 import type { MessageStats } from './message-stats.js'
@@ -86,8 +85,8 @@ export abstract class MessageRouter<
   }
 
   /** Terminates all streams of a context, fails its messages in progress, and discards its state. */
-  closeContext(context: string, { reason, error }: ContextCloseReason): void {
-    this.byName.get(context)?.close(reason, error)
+  closeContext(context: string, end: ContextCloseReason): void {
+    this.byName.get(context)?.close(end)
     this.byName.delete(context)
     this.stats.removeContext(context)
   }
@@ -96,7 +95,7 @@ export abstract class MessageRouter<
   stop(): void {
     this.shared.admission.close()
     this.#expiry.cancel()
-    for (const context of this.contexts()) context.close('server stopped', nodeStoppingError())
+    for (const context of this.contexts()) context.close(nodeStoppedReason())
   }
 
   protected abstract createContext(name: string): C

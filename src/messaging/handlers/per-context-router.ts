@@ -1,4 +1,5 @@
 import type { Reservation } from '../../kernel/index.js'
+import type { ContextCloseReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { MessageFailure } from './error-response.js'
 import type { Handler, HandlerRegistration, MessageKind } from './handler.js'
@@ -89,11 +90,11 @@ export abstract class PerContextRouter<
   }
 
   /** Terminates all streams of the context. */
-  close(reason: string, _error: unknown): void {
+  close({ reason, streamError }: ContextCloseReason): void {
     const streams = [...this.streams]
     // Remove all registrations first, so that no message is rerouted to a stream that is about to end.
     for (const stream of streams) stream.unsubscribeAll()
-    for (const stream of streams) stream.terminate(reason)
+    for (const stream of streams) stream.terminate(reason, streamError)
   }
 
   abstract responded(handler: H, response: Buffer): void

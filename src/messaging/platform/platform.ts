@@ -1,5 +1,6 @@
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
+import type { ContextCloseReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { nodeStoppingError, type ShutdownGate } from '../shutdown-gate.js'
 import { ClientSession, type ClientSessionDeps } from './client-session.js'
@@ -78,10 +79,10 @@ export class Platform {
     return isConnected
   }
 
-  /** Ends all platform streams of a context, with `error` if one is given. */
-  closeContext(context: string, { reason, error }: { reason: string; error?: unknown }): void {
+  /** Ends all platform streams of a context. */
+  closeContext(context: string, { reason, streamError }: ContextCloseReason): void {
     for (const session of [...this.#sessions])
-      if (session.context === context) session.terminate(reason, error)
+      if (session.context === context) session.terminate(reason, streamError)
   }
 
   stop(): void {

@@ -1,3 +1,4 @@
+import type { ContextCloseReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { MessageFailure } from '../handlers/error-response.js'
 import type { HandlerRegistration } from '../handlers/handler.js'
@@ -55,10 +56,10 @@ export class QueryContextRouter
     this.active.expire()
   }
 
-  override close(reason: string, error: unknown): void {
-    this.subscriptions.terminateAll(error)
-    this.active.terminateAll(error)
-    super.close(reason, error)
+  override close(end: ContextCloseReason): void {
+    this.subscriptions.terminateAll(end.error)
+    this.active.terminateAll(end.error)
+    super.close(end)
   }
 
   protected createStream(out: OutboundStream): QueryHandlerStream {

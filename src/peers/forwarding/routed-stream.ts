@@ -132,7 +132,7 @@ class RoutedStream implements StreamListener {
   }
 
   /**
-   * Wraps the call so that it ends when the stream should move to another node. The client then reopens the stream. A stream must move
+   * Wraps the call so that it fails when the stream should move to another node. The client then reopens the stream. A stream must move
    * when:
    * - it reads from the leader, and the leader changes;
    * - it reads from the local replica, and that replica stops following the leader;
@@ -144,11 +144,8 @@ class RoutedStream implements StreamListener {
     const watched = new ObservedStream(this.call, () => stop(), this.method.finalAnswers?.())
     const end = () => {
       if (this.#isEnded) return
-      this.#isEnded = true
-      if (this.method.isEndless) {
-        this.onCancel()
-        watched.fail(streamMovedError(this.call.context))
-      } else this.#guarded(() => this.#target?.onHalfClose())
+      this.onCancel()
+      watched.fail(streamMovedError(this.call.context))
     }
     const isLocal = node === routes.node
     const unwatch =

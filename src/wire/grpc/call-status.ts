@@ -27,6 +27,14 @@ export function toCallStatus(error: unknown): CallStatus {
   }
 }
 
+/** Creates the error that ends an endless stream when this node stops serving it. Its status, UNAVAILABLE, makes clients reopen it. */
+export function streamClosedError(): ServerError {
+  return new ServerError(
+    'AXONIQ-1400',
+    'This node no longer serves the stream, because the node is stopping or the context has left it. Reopen the stream from where it ended'
+  )
+}
+
 /** Truncates the text to fit in the trailers. Also replaces lone surrogates, which can come from the truncation or from a handler. */
 function truncateDescription(text: string): string {
   const short =

@@ -1,4 +1,4 @@
-export { ERROR_CODE_TRAILER, toCallStatus } from './call-status.js'
+export { ERROR_CODE_TRAILER, streamClosedError, toCallStatus } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { type LocalCaller, LocalCalls, RestRouteFactory } from './local-calls.js'
 export { listStreamMethod, unaryMethod } from './methods.js'

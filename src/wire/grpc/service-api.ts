@@ -94,8 +94,13 @@ export interface StreamMethod extends MethodBase {
   repeatable?(call: ServerCall): IdempotentRetry
   /** Set if the service charges a server stream's request itself. Otherwise it is charged to the call, until the call closes. */
   readonly chargesRequest?: boolean
-  /** Whether the response stream is unbounded. Such a stream fails when its route changes, so that the client reopens it. */
+  /**
+   * Whether the response stream is unbounded. Clients take OK to mean that nothing more will follow, and do not reopen the stream. So if
+   * the service ends the call before the client has asked for that by half-closing, the client receives AXONIQ-1400 instead of OK.
+   */
   readonly isEndless?: boolean
+  /** Lets an endless stream end with OK at any time, where the protocol requires that. The service must still fail it on shutdown. */
+  readonly mayComplete?: boolean
   /** Creates a tracker for the final responses of an unbounded stream. Called once per call, on the node that the client connected to. */
   finalAnswers?(): FinalResponseTracker
   open(call: StreamCall): StreamListener

@@ -90,12 +90,12 @@ t.test('a platform stream', async t => {
     t.equal([...messaging.commands.registrations('default')].length, 1)
   })
 
-  t.test('ends normally when its context is removed, and with AXONIQ-1400 when the node stops', async t => {
+  t.test('fails when its context is removed, and with AXONIQ-1400 when the node stops', async t => {
     const { messaging } = messagingWith()
     const one = connect(messaging)
     const other = connect(messaging, { context: 'other' })
     messaging.closeContext('default')
-    t.same([one.out.ended, other.out.ended], ['ended', 'open'])
+    t.same([one.out.ended, other.out.ended], ['failed', 'open'])
     messaging.stop()
     t.match(other.out.error, { code: 'AXONIQ-1400' })
     t.equal(messaging.clients.size, 0)

@@ -320,7 +320,7 @@ t.test('server-initiated closing of query streams', async t => {
     subscriber.subscribe('s1')
     queries.query('default', queryRequest({ id: 'q1' }), caller)
     queries.closeContext('default', contextRemovedReason('default'))
-    t.equal(handler.out.outcome, 'ended')
+    t.equal(handler.out.outcome, 'failed')
     t.match([caller.error, subscriber.error], [{ code: 'AXONIQ-1302' }, { code: 'AXONIQ-1302' }])
     t.equal(queries.inProgress, 0)
     t.equal(queries.subscriptions.active, 0)
@@ -336,7 +336,7 @@ t.test('server-initiated closing of query streams', async t => {
     const silent = new Subscriber(queries)
     queries.query('default', queryRequest({ id: 'q1' }), caller)
     queries.stop()
-    t.equal(handler.out.outcome, 'ended')
+    t.equal(handler.out.outcome, 'failed')
     const elsewhere = { code: 'AXONIQ-1400' }
     t.match([caller.error, silent.error], [elsewhere, elsewhere])
     t.throws(() => queries.openHandlerStream('default', new Caller()), elsewhere)

@@ -162,15 +162,15 @@ t.test('clients are told of new, changed and deleted contexts, slow ones only of
   if (method.kind === 'unary') throw new Error('it is a stream')
   const told: string[] = []
   let isReading = true
-  let isEnded = false
+  let failure: unknown
   const listener = method.open({
     write: (message: Buffer) => {
       const { context, type } = decodeMessage(ContextUpdate, message)
       told.push(`${context} ${ContextUpdateType[type]}`)
       return isReading
     },
-    end: () => {
-      isEnded = true
+    fail: (error: unknown) => {
+      failure = error
     },
     rights: ALL_RIGHTS
   } as unknown as StreamCall)
@@ -190,7 +190,7 @@ t.test('clients are told of new, changed and deleted contexts, slow ones only of
   listener.onDrain?.()
   t.same(heard(), ['new CREATED'])
   service.drain?.()
-  t.ok(isEnded)
+  t.match(failure, { code: 'AXONIQ-1400' })
   await administration.deleteContext('new')
   t.same(heard(), [])
 })

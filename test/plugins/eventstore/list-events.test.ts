@@ -97,7 +97,7 @@ t.test('ListEvents: deleting the context or cancelling the call fully closes the
   const store = node.eventStore.get('other')
   await eventually(() => store.trackers.size === 1, 'the stream is open')
   await node.contexts.deleteContext('other')
-  t.equal((await tracked.ended).status, status.OK)
+  t.equal((await tracked.ended).status, status.UNAVAILABLE)
   t.match(await failureOf(client.token('GetLastToken', 'other')), { errorCode: 'AXONIQ-1302' })
 
   const cancelled = client.track()
@@ -110,7 +110,7 @@ t.test('ListEvents: deleting the context or cancelling the call fully closes the
   )
 })
 
-t.test('ListEvents: a first request after the context was deleted completes with OK', async t => {
+t.test('ListEvents: a first request after the context was deleted fails with UNAVAILABLE', async t => {
   const { client, node, server } = await serveEvents(t)
   await node.contexts.createContext({ context: 'other' })
   await client.append(run('a', 3), 'other')
@@ -118,7 +118,7 @@ t.test('ListEvents: a first request after the context was deleted completes with
   await eventually(() => activeCalls(server) === 1, 'the call is open')
   await node.contexts.deleteContext('other')
   late.send({ numberOfPermits: 10 })
-  t.equal((await late.ended).status, status.OK)
+  t.equal((await late.ended).status, status.UNAVAILABLE)
   t.same(late.tokens, [])
 })
 

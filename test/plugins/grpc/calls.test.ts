@@ -2,12 +2,32 @@ import { deflateSync, gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
-import { type TrafficKind, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
+import { type StreamListener, type StreamMethod, type TrafficKind, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { connect, eventually, exchange, frame, readResponse, recorder, request, serve } from './fixture.js'
 
 const echo = unaryMethod('/test.Service/Echo', message => message)
 const identity = (bytes: Buffer): Buffer => bytes
+
+t.test('an endless stream ends with OK only if its client has asked for that', async t => {
+  const ending = (name: string, kind: StreamMethod['kind'], when: keyof StreamListener, mayComplete = false) => ({
+    ...recorder(`/test.Service/${name}`, kind, ({ call }) => ({ [when]: () => call.end() })).method,
+    isEndless: true,
+    mayComplete
+  })
+  const server = await serve(t, [
+    ending('Unasked', 'bidiStream', 'onMessage'),
+    ending('Asked', 'bidiStream', 'onHalfClose'),
+    ending('ServerStream', 'serverStream', 'onHalfClose'),
+    ending('Exempt', 'bidiStream', 'onMessage', true)
+  ])
+  const session = connect(t, server.port)
+  const call = (name: string) => exchange(session, `/test.Service/${name}`, [Buffer.of(1)])
+  t.has(await call('Unasked'), { status: '14', errorCode: 'AXONIQ-1400' })
+  t.has(await call('ServerStream'), { status: '14', errorCode: 'AXONIQ-1400' })
+  t.has(await call('Asked'), { status: '0' })
+  t.has(await call('Exempt'), { status: '0' })
+})
 
 t.test('a grpc-js client can make all four kinds of calls', async t => {
   const sum = recorder('/test.Service/Sum', 'clientStream', recorded => ({

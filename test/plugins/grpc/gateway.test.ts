@@ -105,7 +105,7 @@ t.test('watchers are notified before the server shuts down', async t => {
   t.strictSame(ofUnknown?.messages.map(statusIn), [ServingStatus.SERVICE_UNKNOWN])
   t.strictSame(
     [ofKnown?.status, ofUnknown?.status],
-    ['0', '0'],
+    ['14', '14'],
     'the watch streams end and do not delay shutdown'
   )
 })

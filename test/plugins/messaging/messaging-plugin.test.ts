@@ -164,5 +164,5 @@ t.test('stopping the plugin ends the streams', async t => {
     { services, settings, log: silentLogger, signal: new AbortController().signal },
     undefined
   )
-  t.equal(out.ended, 'ended')
+  t.match(out.error, { code: 'AXONIQ-1400' })
 })

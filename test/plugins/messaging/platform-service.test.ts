@@ -193,7 +193,7 @@ t.test('the server records the status of processors, and a result completes its 
   t.equal(await pausing, 'success')
 })
 
-t.test('the streams of a deleted context end normally', async t => {
+t.test('the streams of a deleted context end with ABORTED', async t => {
   const { connect, messaging } = await startServer(t)
   const stream = register(connect())
   const commands = connect().commandStream()
@@ -201,7 +201,7 @@ t.test('the streams of a deleted context end normally', async t => {
   await commands.receive(1)
   await until(() => messaging.clients.size === 1)
   messaging.closeContext('default')
-  t.match(await stream.ended(), { code: status.OK })
-  t.match(await commands.ended(), { code: status.OK })
+  t.match(await stream.ended(), { code: status.ABORTED })
+  t.match(await commands.ended(), { code: status.ABORTED })
   t.equal(messaging.clients.size, 0)
 })

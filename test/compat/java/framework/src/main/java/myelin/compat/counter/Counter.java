@@ -9,7 +9,10 @@ import org.axonframework.commandhandling.SimpleCommandBus;
 import org.axonframework.commandhandling.gateway.CommandGateway;
 import org.axonframework.common.transaction.NoTransactionManager;
 import org.axonframework.config.AggregateConfigurer;
+import org.axonframework.config.Configurer;
 import org.axonframework.config.DefaultConfigurer;
+import org.axonframework.eventhandling.EventHandler;
+import org.axonframework.eventhandling.tokenstore.inmemory.InMemoryTokenStore;
 import org.axonframework.eventsourcing.EventCountSnapshotTriggerDefinition;
 import org.axonframework.eventsourcing.EventSourcingHandler;
 import org.axonframework.modelling.command.AggregateCreationPolicy;
@@ -40,11 +43,26 @@ public class Counter {
         value++;
     }
 
-    /** Reads a counter and an update from each input line. Prints "confirmed UPDATE" or "failed REASON", followed by "done". */
+    public static class Projection {
+        @EventHandler
+        public void on(Counted event) {
+            System.out.println("projected " + event.update());
+        }
+    }
+
+    /**
+     * Reads a counter and an update from each input line. Prints "confirmed UPDATE" or "failed REASON", followed by "done". An optional
+     * third argument names a context, in which the application then also runs the projection.
+     */
     public static void main(String[] arguments) {
         AxonServerConfiguration server = AxonServerConfiguration.builder().servers(arguments[0]).build();
         server.setReconnectInterval(200);
-        CommandGateway commands = DefaultConfigurer.defaultConfiguration()
+        Configurer configurer = DefaultConfigurer.defaultConfiguration();
+        if (arguments.length > 2) {
+            server.setContext(arguments[2]);
+            configurer.eventProcessing().registerTokenStore(c -> new InMemoryTokenStore()).registerEventHandler(c -> new Projection());
+        }
+        CommandGateway commands = configurer
                 .registerComponent(AxonServerConfiguration.class, c -> server)
                 .configureSerializer(c -> JacksonSerializer.defaultSerializer())
                 .configureTransactionManager(c -> NoTransactionManager.instance())

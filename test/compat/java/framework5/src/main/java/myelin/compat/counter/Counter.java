@@ -11,6 +11,7 @@ import org.axonframework.eventsourcing.annotation.reflection.EntityCreator;
 import org.axonframework.eventsourcing.configuration.EventSourcedEntityModule;
 import org.axonframework.eventsourcing.configuration.EventSourcingConfigurer;
 import org.axonframework.messaging.core.unitofwork.UnitOfWorkFactory;
+import org.axonframework.messaging.eventhandling.annotation.EventHandler;
 import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.modelling.StateManager;
@@ -29,6 +30,13 @@ public class Counter {
         value++;
     }
 
+    public static class Projection {
+        @EventHandler
+        public void on(Counted event) {
+            System.out.println("projected " + event.update());
+        }
+    }
+
     public static void main(String[] arguments) {
         var server = new AxonServerConfiguration();
         server.setServers(arguments[0]);
@@ -39,6 +47,12 @@ public class Counter {
         if (arguments[1].equals("5-by-aggregate")) {
             configurer.registerEventStorageEngine(c -> new AggregateBasedAxonServerEventStorageEngine(
                     c.getComponent(AxonServerConnectionManager.class).getConnection(), c.getComponent(EventConverter.class)));
+        }
+        if (arguments.length > 2) {
+            server.setContext(arguments[2]);
+            configurer.messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(
+                    pooled -> pooled.defaults(processor -> processor.initialSegmentCount(1))
+                            .defaultProcessor("projection", handlers -> handlers.autodetected(c -> new Projection())))));
         }
         var application = configurer.start();
         var entities = application.getComponent(StateManager.class);
