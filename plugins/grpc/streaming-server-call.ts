@@ -1,4 +1,9 @@
-import { type StreamCall, type StreamListener, type StreamMethod, streamClosedError } from '../../src/wire/grpc/index.js'
+import {
+  type StreamCall,
+  type StreamListener,
+  type StreamMethod,
+  streamClosedError
+} from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
 import { admit, GrpcStatus } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'

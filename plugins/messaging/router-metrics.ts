@@ -60,6 +60,11 @@ export function queryMetrics(queries: QueryRouter, withLegacyNames: boolean): Me
         yield histogram('myelin.query.duration', QUERY_TERMS.durationHelp, latencies, { context })
       yield* responseTimes(queries)
       yield* subscriptionMetrics(queries)
+      yield counter(
+        'myelin.queries.ejections',
+        'Query handlers ejected because they failed while other instances succeeded',
+        queries.ejections
+      )
       let dropped = 0
       for (const handler of queries.handlers()) dropped += handler.droppedCancellations
       yield gauge(

@@ -98,42 +98,57 @@ t.test(
   }
 )
 
-t.test('projections of Axon Framework 4 and 5 on classic contexts continue after a clean restart', options, async t => {
-  const [version4, version5] = [await javaProject('framework'), await javaProject('framework5')]
-  const nodes = new ClusterProcesses()
-  t.teardown(() => nodes.remove())
-  // Each version has its own context, because the aggregate-based storage engine of version 5 cannot read the events of version 4.
-  const properties = {
-    'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
-    'axoniq.axonserver.autocluster.contexts': '_admin,four,five'
+t.test(
+  'projections of Axon Framework 4 and 5 on classic contexts continue after a clean restart',
+  options,
+  async t => {
+    const [version4, version5] = [await javaProject('framework'), await javaProject('framework5')]
+    const nodes = new ClusterProcesses()
+    t.teardown(() => nodes.remove())
+    // Each version has its own context, because the aggregate-based storage engine of version 5 cannot read the events of version 4.
+    const properties = {
+      'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
+      'axoniq.axonserver.autocluster.contexts': '_admin,four,five'
+    }
+    const { address } = await nodes.start('one', { properties })
+    await nodes.settled('one')
+    const programs = Object.entries({
+      four: counterProgram(version4, address, '4', 'four'),
+      five: counterProgram(version5, address, '5-by-aggregate', 'five')
+    })
+    t.teardown(() => Promise.all(programs.map(([, program]) => program.end(0))))
+    const project = (update: string) =>
+      Promise.all(
+        programs.map(async ([version, program]) => {
+          await until(
+            `version ${version} has stored an update`,
+            async () => {
+              const doneCount = program.output.match(/^done$/gm)?.length ?? 0
+              program.send(`${update} ${update}`)
+              await program.printed('done', doneCount + 1, DEADLINE_MS)
+              return program.output.includes(`confirmed ${update}`)
+            },
+            DEADLINE_MS
+          )
+          await t.resolves(program.printed(`projected ${update}`, 1, 60_000), `version ${version}, ${update}`)
+        })
+      )
+    await project('before-the-restart')
+    t.equal(await nodes.server('one').stop(), 0)
+    await nodes.start('one', { properties })
+    await project('after-the-restart')
   }
-  const { address } = await nodes.start('one', { properties })
-  await nodes.settled('one')
-  const programs = Object.entries({
-    four: counterProgram(version4, address, '4', 'four'),
-    five: counterProgram(version5, address, '5-by-aggregate', 'five')
-  })
-  t.teardown(() => Promise.all(programs.map(([, program]) => program.end(0))))
-  const project = (update: string) =>
-    Promise.all(
-      programs.map(async ([version, program]) => {
-        await until(`version ${version} has stored an update`, async () => {
-          const doneCount = program.output.match(/^done$/gm)?.length ?? 0
-          program.send(`${update} ${update}`)
-          await program.printed('done', doneCount + 1, DEADLINE_MS)
-          return program.output.includes(`confirmed ${update}`)
-        }, DEADLINE_MS)
-        await t.resolves(program.printed(`projected ${update}`, 1, 60_000), `version ${version}, ${update}`)
-      })
-    )
-  await project('before-the-restart')
-  t.equal(await nodes.server('one').stop(), 0)
-  await nodes.start('one', { properties })
-  await project('after-the-restart')
-})
+)
 
 function counterProgram(classPath: string, ...args: string[]): ClientProgram {
-  return new ClientProgram([JAVA_21, ...JAVA_OPTIONS, '-cp', classPath, 'myelin.compat.counter.Counter', ...args])
+  return new ClientProgram([
+    JAVA_21,
+    ...JAVA_OPTIONS,
+    '-cp',
+    classPath,
+    'myelin.compat.counter.Counter',
+    ...args
+  ])
 }
 
 /** Starts the counter application, and has it update the counters round-robin until it is stopped. */

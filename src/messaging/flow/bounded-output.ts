@@ -8,7 +8,7 @@ export class BoundedOutput<Out extends Pick<OutboundStream, 'write' | 'unsentByt
 
   constructor(
     readonly out: Out,
-    private readonly unsentBytesMax: number
+    readonly unsentBytesMax: number
   ) {}
 
   get hasBackpressure(): boolean {

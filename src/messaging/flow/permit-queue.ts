@@ -26,6 +26,7 @@ export class PermitQueue<T> {
   #permits = 0
   #hasBackpressure = false
   #isPaused = false
+  #holds = 0
   #isDelivering = false
 
   constructor(private readonly options: PermitQueueOptions<T>) {
@@ -77,6 +78,12 @@ export class PermitQueue<T> {
     this.#deliverWaiting()
   }
 
+  /** Stops all delivery until a matching call with `false`, so that messages outside this queue can go first. Holds nest. */
+  hold(isHeld: boolean): void {
+    this.#holds += isHeld ? 1 : -1
+    this.#deliverWaiting()
+  }
+
   get isPaused(): boolean {
     return this.#isPaused
   }
@@ -103,7 +110,7 @@ export class PermitQueue<T> {
 
   #canDeliver(priority: number): boolean {
     if (this.#isPaused && priority !== Number.POSITIVE_INFINITY) return false
-    return this.#permits > 0 && !this.#hasBackpressure
+    return this.#permits > 0 && !this.#hasBackpressure && this.#holds === 0
   }
 
   /** Sends queued items. `send` may call `offer` or `addPermits` re-entrantly. To preserve order, only the outermost call sends items. */

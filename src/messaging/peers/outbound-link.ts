@@ -80,7 +80,7 @@ export class OutboundLink implements NodeCallListener {
   onDrain(): void {
     this.#output.drained()
     this.#commands.queue.resume()
-    this.#queries.queue.resume()
+    this.#queries.resume()
   }
 
   /** Closes the link and fails the messages in flight. Idempotent. */

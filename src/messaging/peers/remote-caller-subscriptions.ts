@@ -3,7 +3,6 @@ import type { ErrorCode } from '../../wire/index.js'
 import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { HandlerObserver } from '../handlers/per-context-router.js'
 import type { QueryHandler } from '../query/query-handler.js'
-import { encodeUnsubscribeById } from '../subscription/handler-messages.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
 import { type FailureJson, RECORD_KINDS } from './link-records.js'
 import type { StreamAdvertiser } from './stream-advertiser.js'
@@ -33,9 +32,15 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
       this.abort(id, failure)
       return
     }
-    if (request?.$case === 'subscribe') this.#track(id, handler)
-    handler.write(message)
-    if (request?.$case === 'unsubscribe') this.#untrack(id, handler)
+    // The message may wait in the feed, where it must not retain the receive buffer that it is a slice of.
+    const copy = Buffer.from(message)
+    if (request?.$case === 'subscribe') {
+      this.#track(id, handler)
+      handler.feed.subscribe(id, copy)
+    } else if (request?.$case === 'unsubscribe') {
+      handler.feed.unsubscribe(id, copy)
+      this.#untrack(id, handler)
+    } else handler.feed.request(id, copy)
   }
 
   /**
@@ -85,7 +90,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
 
   #end(id: string): void {
     for (const handler of [...(this.#announced.get(id) ?? [])]) {
-      handler.write(encodeUnsubscribeById(id))
+      handler.feed.unsubscribe(id)
       this.#untrack(id, handler)
     }
   }

@@ -2,6 +2,7 @@ import { PermitQueue } from '../flow/permit-queue.js'
 import type { QueryContextRouter } from '../query/query-context-router.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from '../query/query-handler.js'
 import { QueryTarget } from '../query/query-target.js'
+import { SubscriptionFeed } from '../subscription/subscription-feed.js'
 import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
 
@@ -32,6 +33,12 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     }
     const handler = this.handlers.get(record.handler)
     if (handler !== undefined) this.#receiveFrom(handler, record)
+  }
+
+  /** Continues sending after the link has drained. */
+  resume(): void {
+    for (const { feed } of this.handlers.values()) feed.resume()
+    this.queue.resume()
   }
 
   /** Handles the loss of the link: reroutes the queued queries and fails those that were sent. */
@@ -82,6 +89,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
 
   #closeHandler(handler: RemoteQueryHandler, reason: string): void {
     handler.isClosed = true
+    handler.feed.close()
     this.context.subscriptions.handlerClosed(handler, reason)
   }
 
@@ -104,11 +112,24 @@ class RemoteQueryHandler extends RemoteHandler<QueuedInstruction> implements Que
   readonly tasks = new Set<AssignedQuery>()
   droppedCancellations = 0
   isClosed = false
+  readonly feed: SubscriptionFeed
 
-  write(message: Buffer): void {
-    if (this.isClosed) return
-    const { link } = this.set
-    if (link.output.isFull) link.close(`${link.node} is not reading its messages`)
-    else link.output.send(RECORD_KINDS.query, this.number, message)
+  constructor(number: number, description: HandlerJson, set: RemoteQueryHandlers) {
+    super(number, description, set)
+    const {
+      link,
+      queue,
+      context: { shared }
+    } = set
+    this.feed = new SubscriptionFeed(
+      shared.clock,
+      {
+        hasBackpressure: () => link.output.hasBackpressure,
+        write: message => link.output.send(RECORD_KINDS.query, number, message),
+        backlogChanged: hasBacklog => queue.hold(hasBacklog),
+        overflowed: () => link.close(`${link.node} is not reading its messages`)
+      },
+      link.output.unsentBytesMax
+    )
   }
 }

@@ -68,6 +68,7 @@ export class LocalCallerQuery extends RunningQuery {
 
   respond(stream: QueryHandler, response: Buffer, isError: boolean): boolean {
     if (this.#isEnded) return false
+    this.#targetOf(stream)?.attempt?.end(isError ? 'failed' : 'succeeded')
     if (this.isStreaming && !this.#isFromSource(stream, isError)) return false
     if (isError) {
       const target = this.#targetOf(stream)
@@ -85,6 +86,7 @@ export class LocalCallerQuery extends RunningQuery {
   complete(stream: QueryHandler): void {
     const target = this.#targetOf(stream)
     if (target === undefined || target.isFinished) return
+    target.attempt?.end('succeeded')
     target.finish()
     this.#owner.handlerCompleted(this, target, this.#owner.now() - this.receivedAtMs)
     this.#targetFinished()
@@ -114,6 +116,11 @@ export class LocalCallerQuery extends RunningQuery {
   reject(failure: MessageFailure): void {
     this.#sendError(failure)
     this.#end()
+  }
+
+  /** Counts an error that another node has reported against its handler. */
+  handlerFailed(handler: QueryHandler): void {
+    this.#targetOf(handler)?.attempt?.end('failed')
   }
 
   /** Fails the query for one remote handler, with the error that its node has reported. */

@@ -6,7 +6,6 @@ import { HandlerWaitQueue } from '../handlers/handler-wait-queue.js'
 import { PerContextRouter } from '../handlers/per-context-router.js'
 import { SubscriptionQuery } from '../subscription/subscription-query.js'
 import { Subscriptions } from '../subscription/subscriptions.js'
-import { LowestLatencySelector, RoundRobinSelector } from './handler-selector.js'
 import type { LocalCallerQuery } from './local-caller-query.js'
 import { QueryDispatcher } from './query-dispatcher.js'
 import type { QueryHandler } from './query-handler.js'
@@ -30,10 +29,7 @@ export class QueryContextRouter
     readonly shared: QueryRouterState
   ) {
     super(name)
-    const { selector, selectorRequestsMin } = shared.options
-    const createSelector = () =>
-      selector === 'metrics' ? new LowestLatencySelector(selectorRequestsMin) : new RoundRobinSelector()
-    this.routes = new QueryRoutes(name, shared.clients, createSelector)
+    this.routes = new QueryRoutes(name, shared.clients, query => shared.createSelector(name, query))
     this.awaited = new HandlerWaitQueue(shared.clock, (query, isLate) => {
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
       else this.active.retry(query, isLate)
@@ -63,7 +59,7 @@ export class QueryContextRouter
   }
 
   protected createStream(out: OutboundStream): QueryHandlerStream {
-    return new QueryHandlerStream(this, out, this.shared.options)
+    return new QueryHandlerStream(this, out, this.shared.options, this.shared.clock)
   }
 
   /** Adds a handler to the routing table, and sends it the active subscription queries that have the registered query name. */

@@ -92,6 +92,7 @@ export class QueryDispatcher implements QueryOwner {
   fail(handler: QueryHandler, requestId: string, failure: MessageFailure, isRefused: boolean): void {
     const query = this.#queries.get(requestId)
     if (!(query instanceof LocalCallerQuery)) return
+    query.handlerFailed(handler)
     if (isRefused) query.reject(failure)
     else query.fail(handler, failure)
   }
@@ -123,7 +124,6 @@ export class QueryDispatcher implements QueryOwner {
     { registration, hasFailed }: QueryTarget,
     durationMs: number
   ): void {
-    registration.recordDuration(durationMs)
     this.shared.stats.answered(this.context, durationMs)
     const timer = this.shared.stats.timers.record(
       this.context,

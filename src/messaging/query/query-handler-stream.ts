@@ -1,3 +1,4 @@
+import type { Clock } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { peekName } from '../client-text.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
@@ -9,6 +10,7 @@ import {
   HandlerStream,
   type StreamOwner
 } from '../handlers/handler-stream.js'
+import { SubscriptionFeed } from '../subscription/subscription-feed.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryOptions } from './query-router-state.js'
 
@@ -31,6 +33,7 @@ export interface QueryStreamOwner extends StreamOwner<QueryHandlerStream> {
 /** The open stream of a query handler that is connected to this node. */
 export class QueryHandlerStream extends HandlerStream implements QueryHandler {
   readonly queue: PermitQueue<QueuedInstruction>
+  readonly feed: SubscriptionFeed
   readonly tasks = new Set<AssignedQuery>()
   droppedCancellations = 0
   readonly #output: BoundedOutput
@@ -38,7 +41,8 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
   constructor(
     protected readonly owner: QueryStreamOwner,
     out: OutboundStream,
-    { waitingMax, unsentBytesMax }: QueryOptions
+    { waitingMax, unsentBytesMax }: QueryOptions,
+    clock: Clock
   ) {
     super(out)
     this.#output = new BoundedOutput(out, unsentBytesMax)
@@ -47,6 +51,16 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
       isObsolete: instruction => instruction.isObsolete(),
       send: instruction => this.#deliver(instruction)
     })
+    this.feed = new SubscriptionFeed(
+      clock,
+      {
+        hasBackpressure: () => this.#output.hasBackpressure,
+        write: message => this.#output.write(message),
+        backlogChanged: hasBacklog => this.queue.hold(hasBacklog),
+        overflowed: () => this.#terminateStalled()
+      },
+      unsentBytesMax
+    )
   }
 
   override subscribe(request: ClientRegistrationRequest): void {
@@ -79,15 +93,14 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     this.owner.subscriptions.abort(id, invalidResponseFailure(this, error))
   }
 
-  /** Sends a message about a subscription query. If the stream has reached `unsentBytesMax`, terminates it with AXONIQ-1900 instead. */
-  write(message: Buffer): void {
-    if (this.isClosed) return
-    if (this.#output.isFull) this.#terminateStalled()
-    else this.#output.write(message)
+  override close(reason: string): void {
+    super.close(reason)
+    this.feed.close()
   }
 
   override resume(): void {
     this.#output.drained()
+    this.feed.resume()
     super.resume()
   }
 

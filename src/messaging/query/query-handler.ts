@@ -1,5 +1,6 @@
 import type { PermitQueue } from '../flow/permit-queue.js'
 import type { Handler } from '../handlers/handler.js'
+import type { SubscriptionFeed } from '../subscription/subscription-feed.js'
 
 /** A local or remote handler of queries. */
 export interface QueryHandler extends Handler {
@@ -9,8 +10,8 @@ export interface QueryHandler extends Handler {
   readonly tasks: Set<AssignedQuery>
   /** Number of cancellations that were dropped because the queue was full. */
   droppedCancellations: number
-  /** Sends a message about a subscription query. Such messages cost no permit and bypass the queue. */
-  write(message: Buffer): void
+  /** Sends the messages about subscription queries. They cost no permit and bypass the queue. */
+  readonly feed: SubscriptionFeed
 }
 
 /** A message that is queued for a query handler. Sending it costs one permit. */

@@ -17,6 +17,11 @@ export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream,
     super(new QueryRouterState('query', options, deps))
   }
 
+  /** Number of outlier ejections since startup. */
+  get ejections(): number {
+    return this.shared.ejections
+  }
+
   /** Subscription query counts across all contexts. */
   get subscriptions(): Readonly<SubscriptionCounts> {
     return this.shared.subscriptions

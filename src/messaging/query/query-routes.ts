@@ -21,7 +21,7 @@ export class QueryRoutes {
   constructor(
     private readonly context: string,
     private readonly clients: ClientRegistry,
-    private readonly createSelector: () => HandlerSelector
+    private readonly createSelector: (query: string) => HandlerSelector
   ) {}
 
   /** Adds a handler to the route of a query, or adds a result name to its existing registration. Returns true if the handler is new. */
@@ -69,7 +69,7 @@ export class QueryRoutes {
   }
 
   /**
-   * Selects one instance of every component that handles the query. Prefers instances with matching tags, then local instances. The
+   * Selects one instance of every component that handles the query. Prefers instances with matching tags. The
    * component's `HandlerSelector` chooses among the remaining candidates.
    */
   select(query: string, request: Buffer): QueryRegistration[] {
@@ -80,7 +80,7 @@ export class QueryRoutes {
     const metaData = () => (scanned ??= scanRequestMetaData(request))
     for (const { registrations, selector } of components.values()) {
       const preferred = registrations.length === 1 ? registrations : this.#preferred(registrations, metaData)
-      const registration = preferred.length === 1 ? preferred[0] : selector.next(preferred)
+      const registration = selector.next(preferred)
       if (registration !== undefined) selected.push(registration)
     }
     return selected
@@ -99,18 +99,15 @@ export class QueryRoutes {
     registrations: readonly QueryRegistration[],
     metaData: () => MetaDataText
   ): readonly QueryRegistration[] {
-    const preferred = this.clients.hasTags(this.context)
+    return this.clients.hasTags(this.context)
       ? selectBestTagMatches(registrations, metaData(), ({ stream }) => stream.tags)
       : registrations
-    const isRemote = ({ stream }: QueryRegistration) => stream.node !== undefined
-    if (!preferred.some(isRemote) || preferred.every(isRemote)) return preferred
-    return preferred.filter(registration => !isRemote(registration))
   }
 
   #component(query: string, name: string): QueryComponent {
     const components = this.#queries.get(query) ?? new Map<string, QueryComponent>()
     this.#queries.set(query, components)
-    const component = components.get(name) ?? { registrations: [], selector: this.createSelector() }
+    const component = components.get(name) ?? { registrations: [], selector: this.createSelector(query) }
     components.set(name, component)
     return component
   }

@@ -1,6 +1,7 @@
 import type { Reservation } from '../../kernel/index.js'
 import { limitExceededFailure, type MessageFailure, queueFullFailure } from '../handlers/error-response.js'
 import { CancelInstruction, FlowControlInstruction, INSTRUCTION_PRIORITY } from './handler-instructions.js'
+import type { Attempt } from './instance-load.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
 
@@ -27,6 +28,8 @@ type TargetState = 'waiting' | 'delivered' | 'finished'
 export class QueryTarget implements QueuedInstruction, AssignedQuery {
   /** Whether the handler has responded with an error. */
   hasFailed = false
+  /** Reports the handler's first response to the load balancer. */
+  readonly attempt: Attempt | undefined
   #state: TargetState = 'waiting'
   #isOffering = false
   /** The query stays in memory until its last target has finished, so each handler is charged for all of it. */
@@ -37,6 +40,7 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
     readonly registration: QueryRegistration,
     private readonly query: ParentQuery
   ) {
+    this.attempt = registration.load?.start()
     this.#flowControl = new FlowControlInstruction(registration.stream, query.id)
   }
 
@@ -67,6 +71,7 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
     const outcome = queue.offer(this, this.query.priority)
     this.#isOffering = false
     if (outcome === 'rejected') {
+      this.attempt?.end('failed')
       this.finish()
       return queueFullFailure(this.registration.query, this.handler)
     }
@@ -85,6 +90,7 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
   finish(): void {
     if (this.#state === 'finished') return
     this.#state = 'finished'
+    this.attempt?.end('abandoned')
     const { tasks, queue } = this.registration.stream
     tasks.delete(this)
     this.#memory?.close()

@@ -64,6 +64,7 @@ export abstract class RunningQuery implements ParentQuery {
   abort(handler: QueryHandler, failure: MessageFailure): void {
     const target = this.targets.find(one => one.handler === handler && !one.isWaiting && !one.isFinished)
     if (target === undefined) return
+    target.attempt?.end('failed')
     target.cancel()
     this.targetFailed(target, failure)
   }

@@ -1,7 +1,16 @@
 import type { Reservation } from '../../kernel/index.js'
-import type { ErrorCode, SubscriptionQueryResponseKind } from '../../wire/index.js'
+import {
+  type ErrorCode,
+  peekField,
+  type SubscriptionQueryResponseKind,
+  scanResponse
+} from '../../wire/index.js'
+import type { Attempt } from '../query/instance-load.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { SubscriptionCounts } from './subscription-stats.js'
+
+/** Field number of `SubscriptionQueryResponse.initial_result` in query.proto. */
+const INITIAL_RESULT_FIELD = 3
 
 /** Receives the responses to a subscription query. */
 export interface Subscriber {
@@ -42,6 +51,8 @@ export class SubscriptionQuery {
   waitingRequest: Buffer | undefined
   /** The handlers that have yet to send the initial result. */
   readonly #initialResultOwedBy = new Set<QueryHandler>()
+  /** The requests for the initial result that the load balancer is tracking. */
+  #attempts: Map<QueryHandler, Attempt> | undefined
 
   constructor(
     description: SubscriptionDescription,
@@ -61,22 +72,32 @@ export class SubscriptionQuery {
 
   announce(handler: QueryHandler): void {
     this.handlers.add(handler)
-    handler.write(this.subscribeMessage)
+    handler.feed.subscribe(this.id, this.subscribeMessage)
   }
 
-  requestInitialResult(handler: QueryHandler, message: Buffer): void {
+  requestInitialResult(handler: QueryHandler, message: Buffer, attempt: Attempt | undefined): void {
     this.#initialResultOwedBy.add(handler)
-    handler.write(message)
+    this.#endAttempt(handler, 'abandoned')
+    if (attempt !== undefined) this.#attempts = (this.#attempts ?? new Map()).set(handler, attempt)
+    handler.feed.request(this.id, message)
   }
 
-  deliver(kind: SubscriptionQueryResponseKind | undefined, response: Buffer): void {
-    if (kind === 'initialResult') this.#initialResultOwedBy.clear()
+  deliver(handler: QueryHandler, kind: SubscriptionQueryResponseKind | undefined, response: Buffer): void {
+    if (kind === 'initialResult') {
+      this.#initialResultOwedBy.clear()
+      if (this.#attempts?.has(handler))
+        this.#endAttempt(
+          handler,
+          scanResponse(peekField(response, INITIAL_RESULT_FIELD)).isError ? 'failed' : 'succeeded'
+        )
+    }
     const isDelivered = this.subscriber.deliver(response)
     if (kind === 'update' && isDelivered) for (const counted of this.counts) counted.updates++
   }
 
   handlerClosed(handler: QueryHandler, reason: string): void {
     this.handlers.delete(handler)
+    this.#endAttempt(handler, 'abandoned')
     if (!this.#initialResultOwedBy.delete(handler) || this.#initialResultOwedBy.size > 0) return
     const message = `The connection to the handler was lost (${reason}) before the initial result arrived.`
     this.subscriber.initialResultFailed('AXONIQ-4001', message)
@@ -84,5 +105,11 @@ export class SubscriptionQuery {
 
   ended(): void {
     for (const counted of this.counts) counted.active--
+    for (const attempt of this.#attempts?.values() ?? []) attempt.end('abandoned')
+  }
+
+  #endAttempt(handler: QueryHandler, outcome: Parameters<Attempt['end']>[0]): void {
+    this.#attempts?.get(handler)?.end(outcome)
+    this.#attempts?.delete(handler)
   }
 }

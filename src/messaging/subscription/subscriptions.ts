@@ -20,7 +20,6 @@ import type { QueryRoutes } from '../query/query-routes.js'
 import {
   deliveredSize,
   encodeUnsubscribe,
-  encodeUnsubscribeById,
   extractQueryRequest,
   wrapSubscriptionRequest
 } from './handler-messages.js'
@@ -105,7 +104,7 @@ export class Subscriptions implements SubscriptionHost {
     const message = encodeUnsubscribe(subscription.subscriptionQuery)
     for (const handler of [...subscription.handlers]) {
       removeFromIndex(this.#byHandler, handler, subscription)
-      handler.write(message)
+      handler.feed.unsubscribe(subscription.id, message)
     }
   }
 
@@ -138,11 +137,11 @@ export class Subscriptions implements SubscriptionHost {
     const { subscriptionIdentifier, kind } = scanSubscriptionQueryResponse(response)
     const subscription = this.#subscriptions.get(subscriptionIdentifier)
     if (subscription !== undefined) {
-      subscription.deliver(kind, response)
+      subscription.deliver(handler, kind, response)
       return
     }
     const remoteCaller = this.#remoteCallers.get(subscriptionIdentifier)
-    if (remoteCaller === undefined) handler.write(encodeUnsubscribeById(subscriptionIdentifier))
+    if (remoteCaller === undefined) handler.feed.unsubscribe(subscriptionIdentifier)
     else remoteCaller.responded(handler, subscriptionIdentifier, response)
   }
 
@@ -186,8 +185,10 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Announces to a new handler all active subscription queries with the name `query`. */
   replay(handler: QueryHandler, query: string): void {
-    for (const subscription of [...(this.#byQueryName.get(query) ?? [])])
-      this.#announce(subscription, handler)
+    handler.feed.batch(() => {
+      for (const subscription of [...(this.#byQueryName.get(query) ?? [])])
+        this.#announce(subscription, handler)
+    })
   }
 
   /**
@@ -219,10 +220,10 @@ export class Subscriptions implements SubscriptionHost {
       extractQueryRequest(subscription.subscriptionQuery)
     )
     const message = wrapSubscriptionRequest(request)
-    for (const { stream } of selected) {
+    for (const { stream, load } of selected) {
       // Announce the subscription query first, so that the handler is also notified when the subscription query ends.
       this.#announce(subscription, stream)
-      subscription.requestInitialResult(stream, message)
+      subscription.requestInitialResult(stream, message, load?.start())
     }
     return selected.length > 0
   }

@@ -273,7 +273,7 @@ t.test('closing a query handler stream', async t => {
     handler.stream.close('gone')
     handler.subscribe('find', 'Item')
     handler.stream.addPermits('handler', 1)
-    handler.stream.write(Buffer.alloc(1))
+    handler.stream.feed.request('s1', Buffer.alloc(1))
     handler.respond('q1')
     handler.complete('q1')
     handler.update('s1')

@@ -2,7 +2,13 @@ import { deflateSync, gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
-import { type StreamListener, type StreamMethod, type TrafficKind, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
+import {
+  type StreamListener,
+  type StreamMethod,
+  type TrafficKind,
+  unaryMethod,
+  unknownContextError
+} from '../../../src/wire/grpc/index.js'
 import { decodeMessage, GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { connect, eventually, exchange, frame, readResponse, recorder, request, serve } from './fixture.js'
 
@@ -10,7 +16,12 @@ const echo = unaryMethod('/test.Service/Echo', message => message)
 const identity = (bytes: Buffer): Buffer => bytes
 
 t.test('an endless stream ends with OK only if its client has asked for that', async t => {
-  const ending = (name: string, kind: StreamMethod['kind'], when: keyof StreamListener, mayComplete = false) => ({
+  const ending = (
+    name: string,
+    kind: StreamMethod['kind'],
+    when: keyof StreamListener,
+    mayComplete = false
+  ) => ({
     ...recorder(`/test.Service/${name}`, kind, ({ call }) => ({ [when]: () => call.end() })).method,
     isEndless: true,
     mayComplete

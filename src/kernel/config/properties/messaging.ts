@@ -87,12 +87,12 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
     '.query-handler-selector',
     ['metrics', 'round-robin'],
     'metrics',
-    'How to choose among the instances of an application that can handle a query: the fastest one (`metrics`) or each in rotation (`round-robin`).'
+    'How to choose among the instances of an application that can handle a query: by load, errors and latency (`metrics`), or each in rotation (`round-robin`).'
   ),
   int(
     '.metrics-query-handler-selector.min-requests',
     20,
-    'Number of queries that every instance must have received before the `metrics` selector starts to prefer the fastest.',
+    'Number of queries that the instances must have answered each, on average, before the `metrics` selector starts to prefer the fastest.',
     { min: 0 }
   ),
   duration(

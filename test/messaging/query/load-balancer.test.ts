@@ -1,0 +1,81 @@
+import t from 'tap'
+import { ManualClock } from '../../../src/kernel/index.js'
+import { type Candidate, LoadBalancer } from '../../../src/messaging/query/load-balancer.js'
+import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
+
+const SEEDS = process.env.CI_FULL === '1' ? 200 : 5
+const QUERIES = 600
+type Fault = 'none' | 'fails' | 'hangs' | 'slow'
+
+/** Simulates instances that respond in about 20 ms. Only the first is local, and only it has faults. */
+function simulation(seed: number, instances: number, intervalMs: number) {
+  const random = new SeededRandom(seed)
+  const clock = new ManualClock()
+  const ejected: string[] = []
+  const balancer = new LoadBalancer({
+    requestsMin: 20,
+    now: () => clock.monotonicMs(),
+    random: () => random.next(),
+    ejected: clientId => ejected.push(clientId)
+  })
+  const candidates = Array.from(
+    { length: instances },
+    (_, n): Candidate => ({
+      stream: { clientId: `${n}`, node: n === 0 ? undefined : 'other' },
+      load: undefined
+    })
+  )
+  /** Returns the first instance's share of the queries. `bad` and `cancelled` are the fractions that the caller spoils. */
+  const run = (fault: Fault, { bad = 0, cancelled = 0 } = {}) => {
+    let count = 0
+    for (let n = 0; n < QUERIES; n++) {
+      const selected = balancer.next(candidates)!
+      const attempt = selected.load!.start()
+      const own = selected === candidates[0] ? fault : 'none'
+      if (selected === candidates[0]) count++
+      if (random.chance(cancelled)) clock.after(2, () => attempt.end('abandoned'))
+      else if (own === 'fails' || random.chance(bad)) clock.after(1, () => attempt.end('failed'))
+      else if (own !== 'hangs')
+        clock.after((own === 'slow' ? 400 : 15) + random.below(10), () => attempt.end('succeeded'))
+      clock.advance(2 * intervalMs * random.next())
+    }
+    return count / QUERIES
+  }
+  return { run, clock, ejected }
+}
+
+for (const instances of [2, 5]) {
+  for (const intervalMs of [2, 60_000]) {
+    t.test(`${instances} instances, one query every ${intervalMs} ms`, async t => {
+      const violations: string[] = []
+      for (let seed = 0; seed < SEEDS; seed++) {
+        const check = (isMet: boolean, what: string) => isMet || violations.push(`seed ${seed}: ${what}`)
+        for (const fault of ['fails', 'hangs', 'slow'] as const) {
+          const { run, clock, ejected } = simulation(seed, instances, intervalMs)
+          const healthy = run('none')
+          check(
+            intervalMs > 1000 ? healthy > 0.9 : healthy < 1.5 / instances,
+            `locality yields only to load (${healthy})`
+          )
+          check(run(fault) < 1 / instances, `an instance that ${fault} gets less than its share`)
+          check(run(fault) <= 0.06, `an instance that ${fault} soon gets almost nothing`)
+          run(fault)
+          if (fault === 'fails') check(ejected.length > 0, 'a failing instance is ejected')
+          check(
+            ejected.every(clientId => clientId === '0'),
+            'no healthy instance is ejected'
+          )
+          clock.advance(30_000)
+          run('none')
+          check(run('none') > 0.7 / instances, `an instance that no longer ${fault} gets its share back`)
+        }
+        for (const caller of [{ bad: 0.3 }, { bad: 0.8 }, { bad: 1 }, { cancelled: 0.9 }]) {
+          const { run, ejected } = simulation(seed, instances, intervalMs)
+          for (const phase of [{}, caller, caller, {}]) run('none', phase)
+          check(ejected.length === 0, `a caller with ${JSON.stringify(caller)} gets no instance ejected`)
+        }
+      }
+      t.same(violations, [])
+    })
+  }
+}
