@@ -11,7 +11,7 @@ export interface InstanceGroup {
   readonly overdueMs: number
   recordLatency(latencyMs: number): void
   /** Ejects an outlier, unless too many of its peers are ejected already. */
-  outlierDetected(instance: InstanceLoad): void
+  outlierDetected(instance: InstanceLoad, atMs: number): void
 }
 
 /** One query at one instance, until the first response. Later responses do not count, so a long stream is not mistaken for a slow one. */
@@ -69,7 +69,8 @@ export class InstanceLoad {
     for (const attempt of this.#outstanding) {
       if (nowMs - attempt.startedAtMs <= this.group.overdueMs) return
       this.#outstanding.delete(attempt)
-      this.#failed(attempt, nowMs)
+      // At low traffic this runs much later, and an ejection that started now could hit an instance that has long recovered.
+      this.#failed(attempt, attempt.startedAtMs + this.group.overdueMs)
     }
   }
 
@@ -98,7 +99,7 @@ export class InstanceLoad {
   #failed({ startedAtMs }: Attempt, nowMs: number): void {
     this.failureRate += FAILURE_WEIGHT * (1 - this.failureRate)
     const others = () => this.peers.filter(peer => peer !== this).map(({ outlier }) => outlier)
-    if (this.outlier.failed(startedAtMs, nowMs, others)) this.group.outlierDetected(this)
+    if (this.outlier.failed(startedAtMs, nowMs, others)) this.group.outlierDetected(this, nowMs)
   }
 }
 

@@ -63,8 +63,7 @@ export class LoadBalancer implements InstanceGroup {
     this.overdueMs = Math.max(OVERDUE_MS_MIN, OVERDUE_FACTOR * this.#latencyMs)
   }
 
-  outlierDetected({ clientId, outlier, peers }: InstanceLoad): void {
-    const nowMs = this.now()
+  outlierDetected({ clientId, outlier, peers }: InstanceLoad, nowMs: number): void {
     const ejected = peers.filter(peer => peer.outlier.isEjected(nowMs)).length
     // At least half of the instances remain, so that ejections cannot overload the rest one after another.
     if (!outlier.isEjected(nowMs) && ejected + 1 <= peers.length / 2)

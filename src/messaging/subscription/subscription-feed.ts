@@ -98,7 +98,8 @@ export class SubscriptionFeed {
 
   #add(entry: Entry): void {
     if (this.#isClosed) return
-    if (this.#bytes >= this.bytesMax) {
+    const mustWait = this.#head !== undefined || this.out.hasBackpressure()
+    if (mustWait && this.#bytes + entry.bytes > this.bytesMax) {
       this.out.overflowed()
       return
     }

@@ -26,27 +26,24 @@ for (const node of ['a', 'b']) {
     t.ok(handler.out.written.length < COUNT, 'the burst yields to the event loop')
     handler.out.hasBackpressure = true
     const read = async () => {
-      for (let tick = 0; tick < 2 * COUNT; tick++) {
+      for (let tick = 0; tick < 20; tick++) {
         cluster.network.settle()
-        handler.stream.resume()
+        for (let drains = 0; drains < COUNT / 5; drains++) handler.stream.resume()
         await new Promise(setImmediate)
       }
     }
     cluster.network.settle()
     queries.query('default', queryRequest({ id: 'q' }), new Caller())
     await read()
-    t.strictSame(
-      handler.calls,
-      [...subscribers.map((_, n) => `subscribe s${n}`), 'query q'],
+    t.equal(
+      handler.calls.join(),
+      [...subscribers.map((_, n) => `subscribe s${n}`), 'query q'].join(),
       'a query does not overtake announcements'
     )
     handler.out.written.length = 0
     for (const { call } of subscribers) call.onCancel()
     await read()
-    t.strictSame(
-      handler.calls,
-      subscribers.map((_, n) => `unsubscribe s${n}`)
-    )
+    t.equal(handler.calls.join(), subscribers.map((_, n) => `unsubscribe s${n}`).join())
     t.equal(handler.out.outcome, 'open')
   })
 }
