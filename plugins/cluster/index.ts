@@ -200,6 +200,9 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     problems: () => services.get(MonitorToken).problems,
     version: services.get(KernelInfo).version,
     http: {
+      get port() {
+        return services.find(HttpEndpoint)?.port
+      },
       scheme: findTlsEnablingProperty(settings, 'http') === undefined ? 'http' : 'https',
       contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
     },

@@ -53,6 +53,7 @@ t.test(
       status.stdout,
       /The internal port accepts peers without a certificate.*internal-client-auth=require/s
     )
+    t.match(status.stdout, `:${server.httpPort}\n`, 'the remedy has the bound port')
     const health = await fetch(`${url}/actuator/health`)
     t.equal(health.status, 200, 'probes still pass')
     t.match(await health.json(), {

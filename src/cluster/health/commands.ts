@@ -5,7 +5,7 @@ import type { ClusterObservation, NodeObservation } from './observation.js'
 /** Returns the base URL of a node's HTTP API. A node that has never reported its scheme and context path is assumed to share ours. */
 function nodeUrl(node: NodeObservation, facts: ClusterObservation): string {
   const { scheme = 'http', contextPath = '' } = node.http ?? facts.http ?? {}
-  return `${scheme}://${formatAddress(node.hostName, node.httpPort)}${contextPath}`
+  return `${scheme}://${formatAddress(node.hostName, node.http?.port ?? node.httpPort)}${contextPath}`
 }
 
 /** Returns the `myelin` command with these arguments, addressed to `node` and quoted for a POSIX shell. */

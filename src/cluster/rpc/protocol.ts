@@ -257,6 +257,8 @@ export interface HttpEndpoint {
   readonly scheme: 'http' | 'https'
   /** Either empty, or a path with a leading slash. */
   readonly contextPath: string
+  /** The bound port. With `server.port=0`, the cluster metadata does not have it. */
+  readonly port?: number | undefined
 }
 
 /** A `Problem` of a health component, within the bounds of `limitProblems`. */
