@@ -25,7 +25,10 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
   sources.leaderChanges.retain(contexts.map(({ group }) => group))
   const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
   const integrity = new Map(nodes.map(({ name }) => [name, reports.integrityOf(name)]))
-  const indexed = { connected, groupsOf, integrity, ...sources }
+  // Listing this node's failures visits every context, so it must not be repeated per context.
+  const ownFailures = reports.failingOn(node)
+  const failingOn = (name: string) => (name === node ? ownFailures : reports.failingOn(name))
+  const indexed = { connected, groupsOf, failingOn, integrity, ...sources }
   return {
     node,
     notJoined,
@@ -34,7 +37,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),
-      failing: reports.failingOn(info.name),
+      failing: failingOn(info.name),
       scrubProblem: integrity.get(info.name)?.scrubProblem,
       http: reports.httpOf(info.name),
       problems: reports.problemsOn(info.name).map(problem => withContext(problem, metadata))
@@ -56,6 +59,7 @@ function withContext(problem: ProblemReport, metadata: ClusterMetadata): Problem
 interface IndexedSources extends HealthSources {
   readonly connected: ReadonlySet<string>
   readonly integrity: ReadonlyMap<string, IntegrityReport | undefined>
+  readonly failingOn: NodeReports['failingOn']
   readonly groupsOf: (node: string) => ReadonlyMap<number, GroupReport> | undefined
 }
 
@@ -95,7 +99,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
       role: member.role,
       held: reports.pendingStore(member.node, record.group),
       corrupt: indexed.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),
-      hasFailed: reports
+      hasFailed: indexed
         .failingOn(member.node)
         .some(({ context, work }) => work === 'storage' && context === record.name),
       offloadedBefore: offloadedBefore(groupsOf(member.node)?.get(record.group)),
