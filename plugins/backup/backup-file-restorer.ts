@@ -4,7 +4,7 @@ import { type FileSystem, readFile, segmentFileName } from '../../src/storage/in
 import { readChunks, sha256Of, writeFile } from './files.js'
 import { type BackupFile, type ContextManifest, contextFiles, type Manifest } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
-import { verifyContextFiles } from './verify.js'
+import { verifyContextContent } from './verify.js'
 
 export interface RestoreOptions {
   readonly directory: string
@@ -48,11 +48,11 @@ export class BackupFileRestorer {
     return this.contexts.flatMap(contextFiles).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Verifies the checksum of every file, and throws if any file is corrupt or missing. */
+  /** Verifies the checksum and the content of every file, and throws if any file is corrupt or missing. */
   async verify(): Promise<void> {
     const { fs, directory } = this.options
     for (const context of this.contexts) {
-      const [problem] = await verifyContextFiles(fs, directory, context)
+      const [problem] = await verifyContextContent(fs, directory, context)
       if (problem !== undefined) throw corruptBackupError(directory, problem)
     }
   }

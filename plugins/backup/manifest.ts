@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { GroupPosition } from '../../src/consensus/index.js'
 import type { GroupCheckpoint, PortableCheckpoint } from '../../src/eventstore/index.js'
 import { type FileSystem, readFile, type SegmentSummary } from '../../src/storage/index.js'
-import { sha256Of, writeFile } from './files.js'
+import { sha256Of, sizeOf, writeFile } from './files.js'
 import type { BackupGap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */
@@ -12,6 +12,8 @@ export const MANIFEST_FILES = ['manifest', 'manifest.copy'] as const
 /** Marker file that exists while a backup is being written or removed. It contains the `owner`. */
 export const INCOMPLETE_FILE = 'incomplete'
 export const CONTEXTS_DIRECTORY = 'contexts'
+/** Enough for about 700,000 event files. */
+const MANIFEST_BYTES_MAX = 256 * 1024 * 1024
 
 /** Describes a backup, and holds all of its data except events and keys (docs/adr/0015-backups.md). Stored as JSON. */
 export interface Manifest {
@@ -68,10 +70,16 @@ export async function writeManifest(fs: FileSystem, directory: string, manifest:
     await writeFile(fs, join(directory, name), [Buffer.from(`${sha256Of(json)}\n${json}`)])
 }
 
-/** Reads one copy of the manifest. Returns undefined if the checksum does not match, and rejects if the file cannot be read. */
-export async function readManifest(fs: FileSystem, path: string): Promise<Manifest | undefined> {
+/** Reads one copy of the manifest, and returns its unvalidated JSON or a description of the problem. Rejects if it cannot be read. */
+export async function readManifest(fs: FileSystem, path: string): Promise<{ json: unknown } | string> {
+  if ((await sizeOf(fs, path)) > MANIFEST_BYTES_MAX) return `is larger than ${MANIFEST_BYTES_MAX} bytes`
   const bytes = await readFile(fs, path)
   const json = bytes.subarray(bytes.indexOf('\n') + 1)
   const firstLine = bytes.toString('latin1', 0, bytes.length - json.length)
-  return firstLine === `${sha256Of(json)}\n` ? (JSON.parse(json.toString('utf8')) as Manifest) : undefined
+  if (firstLine !== `${sha256Of(json)}\n`) return 'does not match its checksum'
+  try {
+    return { json: JSON.parse(json.toString('utf8')) }
+  } catch {
+    return 'is not valid JSON'
+  }
 }

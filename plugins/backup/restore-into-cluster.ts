@@ -20,6 +20,12 @@ export async function restoreIntoCluster(
     const dcb = contexts.find(({ group }) => group === saved.group)?.dcb === true
     return { name, dcb, saved, location, store: new PreservedState(location) }
   })
+  const lowerCase = stores.map(({ name }) => name.toLowerCase())
+  const ambiguous = stores.find((_, i) => lowerCase.indexOf(lowerCase[i]!) !== i)
+  if (ambiguous !== undefined)
+    throw new Error(
+      `${ambiguous.name} differs from another context only in case, so the two could share a directory. Nothing was written. Restore and create them one at a time, with --context`
+    )
   const { events } = target.directories
   if (!(await fs.exists(events)))
     throw new Error(

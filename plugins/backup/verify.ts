@@ -1,20 +1,26 @@
 import { join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import semver from 'semver'
-import { BackedUpMetadata } from '../../src/cluster/index.js'
-import { readProduct, reasonOf } from '../../src/kernel/index.js'
-import type { FileSystem } from '../../src/storage/index.js'
-import { readChunks, sha256OfChunks, sizeOf, type ThrottleHook, throttleChunks } from './files.js'
+import { builtInSchema, findInvalidKeys } from '../../src/eventstore/index.js'
+import { reasonOf } from '../../src/kernel/index.js'
+import { type FileSystem, readFile, verifySegment } from '../../src/storage/index.js'
+import {
+  hasSymbolicLink,
+  readChunks,
+  sha256OfChunks,
+  sizeOf,
+  type ThrottleHook,
+  throttleChunks
+} from './files.js'
 import {
   type BackupFile,
   type ContextManifest,
   contextFiles,
-  FORMAT_VERSION,
   INCOMPLETE_FILE,
   MANIFEST_FILES,
   type Manifest,
   readManifest
 } from './manifest.js'
+import { validateManifest } from './validate-manifest.js'
 
 /** A backup whose manifest has been read and validated. Its other files have not been checked. */
 export interface OpenedBackup {
@@ -23,7 +29,7 @@ export interface OpenedBackup {
   readonly problems: readonly string[]
 }
 
-/** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no usable manifest, or is from a newer version. */
+/** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no valid manifest, or is from a newer version. */
 export async function openBackup(fs: FileSystem, directory: string): Promise<OpenedBackup> {
   if (!(await fs.exists(directory)))
     throw new Error(
@@ -37,11 +43,11 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
   const problems: string[] = []
   for (const name of MANIFEST_FILES) {
     const path = join(directory, name)
-    const read =
-      (await readManifest(fs, path).catch(error => unreadable(fs, path, error))) ??
-      'does not match its checksum'
+    const read = await checkFileType(fs, directory, name)
+      .then(problem => problem ?? readManifest(fs, path))
+      .catch(error => unreadable(fs, path, error))
     if (typeof read === 'string') problems.push(`${name} ${read}`)
-    else intact.push(read)
+    else intact.push(await validateManifest(read.json, directory))
   }
   const [manifest, copy = manifest] = intact
   if (manifest === undefined)
@@ -52,28 +58,27 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
     throw new Error(
       `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of the two files out of the directory, then verify the backup again`
     )
-  const { version } = readProduct()
-  if (manifest.format > FORMAT_VERSION || semver.gt(manifest.version, version))
-    throw new Error(
-      `The backup in ${directory} was written by Myelin ${manifest.version}, but this is version ${version}: use ${manifest.version} or later`
-    )
-  const [unsafe] = unsafeNames(manifest)
-  if (unsafe !== undefined)
-    throw new Error(
-      `The manifest in ${directory} was altered: the path ${JSON.stringify(unsafe)} could escape the backup or the node's directories. Use another backup`
-    )
   return { manifest, problems }
 }
 
-/** Returns any names in a manifest that would allow path traversal. The checksum does not help, as an attacker can recompute it. */
-function unsafeNames({ admin, contexts }: Manifest): string[] {
-  const isPlain = (name: string) => /^[^./\\][^/\\]*$/.test(name)
-  const read = contexts.flatMap(contextFiles).map(({ path }) => path)
-  const written = [
-    ...new BackedUpMetadata(admin).state.contexts.map(({ directory }) => directory),
-    ...contexts.flatMap(({ segments }) => segments.map(({ summary }) => String(summary.segment)))
-  ]
-  return [...read.filter(path => !path.split('/').every(isPlain)), ...written.filter(name => !isPlain(name))]
+/** Like `verifyContextFiles`, but also checks that the files contain the events and keys of a context, so that a node can open them. */
+export async function verifyContextContent(
+  fs: FileSystem,
+  directory: string,
+  context: ContextManifest
+): Promise<string[]> {
+  const problems = await verifyContextFiles(fs, directory, context)
+  if (problems.length > 0) return problems
+  for (const { path, summary } of context.segments)
+    await verifySegment(fs, join(directory, path), summary).catch((error: unknown) =>
+      problems.push(`${path} does not contain the events that the manifest describes (${reasonOf(error)})`)
+    )
+  const { keyKinds } = builtInSchema()
+  for (const { path } of context.keys) {
+    const problem = findInvalidKeys(await readFile(fs, join(directory, path)), keyKinds)
+    if (problem !== undefined) problems.push(`${path} ${problem}`)
+  }
+  return problems
 }
 
 /** Verifies all files of a context, and returns a message for each file that is corrupt, missing or unreadable. */
@@ -100,6 +105,8 @@ export async function verifyBackupFile(
 ): Promise<string | undefined> {
   const path = join(directory, file.path)
   try {
+    const problem = await checkFileType(fs, directory, file.path)
+    if (problem !== undefined) return problem
     const size = await sizeOf(fs, path)
     if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`
     const sha256 = await sha256OfChunks(throttleChunks(readChunks(fs, path, size), pause))
@@ -107,6 +114,15 @@ export async function verifyBackupFile(
   } catch (error) {
     return unreadable(fs, path, error)
   }
+}
+
+/** Returns a problem unless `file` is a regular file inside the backup. A link could expose any file, and reading a pipe could block. */
+async function checkFileType(fs: FileSystem, directory: string, file: string): Promise<string | undefined> {
+  const path = join((await fs.realPath?.(directory)) ?? directory, file)
+  if (!(await fs.exists(path))) return 'is missing'
+  if (await hasSymbolicLink(fs, path))
+    return 'is reached through a symbolic link: replace the link with a copy'
+  return (await fs.isRegularFile?.(path)) === false ? 'is not a regular file' : undefined
 }
 
 async function unreadable(fs: FileSystem, path: string, error: unknown): Promise<string> {

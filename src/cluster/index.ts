@@ -28,7 +28,7 @@ export {
 export { scheduleContextScan } from './metadata/context-scan.js'
 export { MarkerFiles } from './metadata/marker-files.js'
 export { NODE_ROLES } from './metadata/members.js'
-export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
+export { ADMIN_CONTEXT, ADMIN_GROUP, checkName, isValidName } from './metadata/names.js'
 export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
 export type { NodeAndRole, NodeDescription, RecoveryRecord } from './metadata/records.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'

@@ -35,6 +35,11 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
   ]
 }
 
+/** Describes what the built-in features store, for tools that run without an event store. No feature is opened. */
+export function builtInSchema(): Pick<FeatureSet, 'keyKinds' | 'featureVersionMax'> {
+  return new FeatureSet(builtInFeatures({} as FeatureOptions))
+}
+
 /** Creates a node's event store. All members of a group must have the same features, so only tests override `features`. */
 export function assembleEventStore(
   options: EventStoreOptions,

@@ -31,6 +31,8 @@ export interface FileSystem {
   link?(from: string, to: string): Promise<void>
   /** Resolves symbolic links, or returns undefined if the target is missing. A file system without symbolic links may omit it. */
   realPath?(path: string): Promise<string | undefined>
+  /** Returns whether the path is a regular file, not a link, pipe or device. A file system without special files may omit it. */
+  isRegularFile?(path: string): Promise<boolean>
 }
 
 /** An open file. All reads and writes take an explicit byte position. */

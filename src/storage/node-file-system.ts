@@ -2,6 +2,7 @@ import { fdatasyncSync, fstatSync, readSync, writevSync } from 'node:fs'
 import {
   type FileHandle,
   link,
+  lstat,
   mkdir,
   open,
   readdir,
@@ -44,6 +45,10 @@ export class NodeFileSystem implements FileSystem {
 
   async isDirectory(path: string): Promise<boolean> {
     return (await unlessMissing(path, 'access', stat(path)))?.isDirectory() ?? false
+  }
+
+  async isRegularFile(path: string): Promise<boolean> {
+    return (await unlessMissing(path, 'access', lstat(path)))?.isFile() ?? false
   }
 
   async list(directory: string): Promise<string[]> {

@@ -48,6 +48,7 @@ export type {
   ParameterDescription,
   RouteDescription
 } from './http/route-description.js'
+export { findSchemaViolation } from './http/schema-validation.js'
 export {
   createInterceptorChains,
   type InterceptorChain,

@@ -1,6 +1,6 @@
 import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
 import { NOT_CURRENT_EXIT_CODE, readBackupGaps } from '../gaps.js'
-import { openBackup, verifyContextFiles } from '../verify.js'
+import { openBackup, verifyContextContent } from '../verify.js'
 import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
 /**
@@ -17,7 +17,7 @@ export async function verifyCommand(
   const intact: string[] = []
   for (const context of manifest.contexts) {
     const { name, checkpoint } = context
-    const fileProblems = await verifyContextFiles(fs, directory, context)
+    const fileProblems = await verifyContextContent(fs, directory, context)
     if (fileProblems.length === 0) {
       intact.push(name)
       report.push(describeContext(name, checkpoint.segments.nextToken - 1, gaps))

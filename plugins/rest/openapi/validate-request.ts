@@ -1,6 +1,7 @@
 import {
   BadRequest,
   type BodyDescription,
+  findSchemaViolation,
   type JsonSchema,
   type ParameterDescription,
   type RouteInput
@@ -49,7 +50,7 @@ async function readParameter(request: IncomingRequest, parameter: ParameterDescr
       ? [texts.map(text => convert(text, (schema.items ?? {}) as JsonSchema))]
       : texts.map(text => convert(text, schema))
   for (const value of values) {
-    const mismatch = await findMismatch(schema, value)
+    const mismatch = await findSchemaViolation(schema, value)
     if (mismatch !== undefined) throw new BadRequest(`The ${kind} '${name}' ${mismatch.problem}`)
   }
   if (typeof values[0] === 'boolean') source[key] = String(values[0])
@@ -63,18 +64,13 @@ async function readBody(
   if (schema === undefined || type !== 'application/json' || (!required && !request.body)) return undefined
   if (!bodySchemas.has(schema)) bodySchemas.set(schema, allowNulls(schema))
   const body = parseJsonBody(request)
-  const mismatch = await findMismatch(bodySchemas.get(schema)!, body)
+  const mismatch = await findSchemaViolation(bodySchemas.get(schema)!, body)
   if (mismatch !== undefined) {
     const subject = mismatch.path === '' ? 'The request body' : `In the request body, '${mismatch.path}'`
     throw new BadRequest(`${subject} ${mismatch.problem}`)
   }
   deleteNulls(schema, body)
   return body
-}
-
-/** Loads Ajv on first use, so that a node that serves only health probes avoids the cost of loading it. */
-async function findMismatch(schema: JsonSchema, value: unknown) {
-  return (await import('./find-violation.js')).findViolation(schema, value)
 }
 
 /** Converts a parameter to the type of its schema. Text that cannot be converted is returned as is, and then fails validation. */

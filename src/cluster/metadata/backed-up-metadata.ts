@@ -14,6 +14,7 @@ import {
   storesEvents
 } from './records.js'
 import { toRecoveredContext } from './recovery-changes.js'
+import { CHANGE_SCHEMA, newestFeatureVersion } from './schema.js'
 
 /** The single-node cluster that a backup is restored into. */
 export interface RestoreTarget {
@@ -35,6 +36,9 @@ export class BackedUpMetadata {
     this.state = state
     this.member = ownMemberId(position)
   }
+
+  /** The highest `_admin` feature version that this release can restore. */
+  static readonly featureVersionMax = newestFeatureVersion(CHANGE_SCHEMA)
 
   /** The contexts that should have had a replica on the backed-up node. */
   get storedContexts(): ContextRecord[] {

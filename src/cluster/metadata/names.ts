@@ -9,9 +9,14 @@ export const ADMIN_GROUP = 0
 const NAME_LENGTH_MAX = 128
 const NAME = /^[a-zA-Z][a-zA-Z_\-0-9]*$/
 
+/** Returns whether a context or replication group may have this name. */
+export function isValidName(name: string): boolean {
+  return NAME.test(name) && name.length <= NAME_LENGTH_MAX
+}
+
 /** Validates the name of a context or replication group. Throws AXONIQ-2308 if it is invalid. */
 export function checkName(name: string): void {
-  if (NAME.test(name) && name.length <= NAME_LENGTH_MAX) return
+  if (isValidName(name)) return
   throw new ServerError(
     'AXONIQ-2308',
     `"${name.slice(0, NAME_LENGTH_MAX)}" is not a valid name for a context or replication group. A name must start with a letter, contain only letters, digits, "-" and "_", and be at most ${NAME_LENGTH_MAX} characters long`

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import {
   cpSync,
   existsSync,
@@ -186,11 +187,30 @@ t.test('backups of one node', async t => {
   await t.test('a manifest cannot name paths outside the backup and the node', async t => {
     const copy = copyOf('b/good')
     const json = JSON.stringify((await openBackup(fs, copy)).manifest)
-    for (const key of ['path', 'directory', 'segment']) {
+    for (const [key, error] of Object.entries({
+      path: /is invalid: the path "a.*outside"/,
+      directory: /is invalid: the path "a.*outside"/,
+      segment: /is invalid: ".*segment" must be an integer/
+    })) {
       const altered = JSON.parse(json, (name, value) => (name === key ? 'a/../../outside' : value))
       await writeManifest(fs, copy, altered)
-      await t.rejects(openBackup(fs, copy), /was altered: the path "a.*outside"/, key)
+      await t.rejects(openBackup(fs, copy), error, key)
     }
+  })
+
+  await t.test('the files of a backup cannot be links or pipes, but its directory can be a link', async t => {
+    for (const file of ['manifest', FIRST, 'contexts/default']) {
+      const copy = copyOf('b/good')
+      rmSync(join(copy, file), { recursive: true })
+      symlinkSync(at('b/good', file), join(copy, file))
+      await t.rejects(verifyCommand(copy), /is reached through a symbolic link/, file)
+    }
+    const copy = copyOf('b/good')
+    rmSync(join(copy, FIRST))
+    execFileSync('mkfifo', [join(copy, FIRST)])
+    await t.rejects(verifyCommand(copy), /is not a regular file/)
+    symlinkSync(at('b/good'), join(root, 'latest'))
+    await t.resolves(verifyCommand(join(root, 'latest')))
   })
 
   await t.test(

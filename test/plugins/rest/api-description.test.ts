@@ -1,5 +1,5 @@
 import t from 'tap'
-import { findViolation } from '../../../plugins/rest/openapi/find-violation.js'
+import { findViolation } from '../../../src/wire/http/find-violation.js'
 import type { JsonSchema } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { inject, serve } from './fixtures.js'

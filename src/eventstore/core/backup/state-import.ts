@@ -1,7 +1,12 @@
-import { CheckpointChain, type KeyValueStore, type SegmentSummary } from '../../../storage/index.js'
+import {
+  CheckpointChain,
+  KEY_BYTES_MAX,
+  type KeyValueStore,
+  type SegmentSummary
+} from '../../../storage/index.js'
 import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpointer.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import { initialKeySpace, KeyKind } from '../state/keys.js'
+import { BUCKET_BYTES, initialKeySpace, KeyKind } from '../state/keys.js'
 import { decodeKeyValues } from '../transfer/chunks.js'
 import { toAbsoluteKey } from '../transfer/key-space-scan.js'
 
@@ -36,6 +41,23 @@ export class StateImport {
     this.#chain.append(batch, encodeCheckpoints(groups))
     return batch.write({ sync: true })
   }
+}
+
+/** Returns why `items` are not the sorted, encoded keys of a context, or undefined if they are. The values are not examined. */
+export function findInvalidKeys(items: Buffer, keyKinds: readonly number[]): string | undefined {
+  let previous: Buffer | undefined
+  try {
+    for (const [key] of decodeKeyValues(items)) {
+      if (!keyKinds.includes(key[0]!) || key.length + BUCKET_BYTES - 1 > KEY_BYTES_MAX)
+        return 'has a key that no context can have'
+      if (previous !== undefined && previous.compare(key) >= 0) return 'has keys that are out of order'
+      previous = key
+    }
+  } catch (error) {
+    if (error instanceof RangeError) return 'ends in the middle of a key or value'
+    throw error
+  }
+  return undefined
 }
 
 /** Durably adds keys, encoded with `encodeKeyValue`, to the state of a context that has never been opened. */

@@ -1,5 +1,5 @@
 import { Ajv, type ErrorObject } from 'ajv'
-import type { JsonSchema } from '../../../src/wire/index.js'
+import type { JsonSchema } from './route-description.js'
 
 /** Describes how a value violates its schema. The description never includes the value, which may be a password. */
 export interface SchemaViolation {
