@@ -40,6 +40,10 @@ export class BackupService {
 
   constructor(private readonly options: BackupServiceOptions) {}
 
+  get node(): string {
+    return this.options.node
+  }
+
   get status(): Omit<BackupStatus, 'contexts'> {
     return { running: this.#running?.progress, last: this.#last, failed: this.#failed }
   }

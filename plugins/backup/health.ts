@@ -1,4 +1,11 @@
-import { type Clock, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+import {
+  type Clock,
+  gauge,
+  type HealthCheck,
+  healthOf,
+  type MetricsSource,
+  type Problem
+} from '../../src/kernel/index.js'
 import type { BackupAges } from './backup-ages.js'
 import type { BackupService } from './backup-service.js'
 import type { ContextBackupAge } from './backup-status.js'
@@ -33,7 +40,7 @@ export function backupHealth(
         running: running !== undefined,
         ...(failed && { failure: failed.reason })
       }
-      return { status: failed !== undefined || isStale || overdue.length > 0 ? 'WARN' : 'UP', details }
+      return healthOf([...lastBackupProblems(backups), ...overdueProblems(overdue, backups)], details)
     }
   }
 }
@@ -74,6 +81,44 @@ function overdueContexts(
   if (ageMsMax === 0) return []
   if (contexts.every(({ takenAtMs }) => takenAtMs === undefined)) return contexts
   return contexts.filter(({ ageSeconds }) => ageSeconds * 1000 > ageMsMax)
+}
+
+/** The texts name no context, because every tenant can see a finding that is not about one context. */
+function lastBackupProblems(backups: BackupService): Problem[] {
+  const { last, failed } = backups.status
+  if (failed === undefined && last?.current !== false) return []
+  return [
+    {
+      kind: 'backupFailed',
+      severity: 'degraded',
+      title: `The last backup ${failed ? 'failed' : 'is not current'}`,
+      meaning: 'A restore may lack recent events. The log and /actuator/health/backup show the cause',
+      remedy: 'Fix the cause, and create another backup',
+      command: backupCommand(backups)
+    }
+  ]
+}
+
+function overdueProblems(overdue: readonly ContextBackupAge[], backups: BackupService): Problem[] {
+  if (overdue.length === 0) return []
+  return [
+    {
+      kind: 'backupOverdue',
+      severity: 'degraded',
+      title: 'A backup is overdue',
+      meaning:
+        'No node has a current backup of some contexts within myelin.backup.age-max. /actuator/health/backup lists them',
+      remedy: 'Check the backup job, and back up each node that stores those contexts',
+      command: backupCommand(backups),
+      isClusterWide: true
+    }
+  ]
+}
+
+/** The directory is named after the previous backup, so that it is unused, yet the command does not change with every check. */
+function backupCommand({ status, node }: BackupService): string[] {
+  const previous = status.last === undefined ? 'first' : `after-${status.last.takenAtMs}`
+  return ['backup', 'create', `manual-backups/${node}-${previous}`, '--stored-only']
 }
 
 function instant(atMs: number | undefined): string {

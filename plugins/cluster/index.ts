@@ -44,6 +44,7 @@ import { groupAdminService } from './group-admin-service.js'
 import { HealthLog } from './health-log.js'
 import { licenseService } from './license-service.js'
 import { processorMetrics } from './processor-metrics.js'
+import { quotaHealth, quotaMetrics } from './quota-status.js'
 import { raftHealth } from './raft-health.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { accountRoutes } from './routes/account-routes.js'
@@ -120,6 +121,8 @@ export default definePlugin({
     services.add(MetricsSource, bound =>
       processorMetrics(bound.get(MessagingToken), bound.get(EventStoreToken))
     )
+    services.add(HealthCheck, bound => quotaHealth(bound.get(ClusterToken), bound.get(EventStoreToken)))
+    services.add(MetricsSource, bound => quotaMetrics(bound.get(EventStoreToken)))
     services.add(GrpcService, licenseService)
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))

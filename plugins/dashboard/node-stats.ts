@@ -1,5 +1,5 @@
 import type { Administration, ReplicaStatus } from '../../src/cluster/index.js'
-import type { EventStore, TransformationSummary } from '../../src/eventstore/index.js'
+import type { ContextStore, EventStore, TransformationSummary } from '../../src/eventstore/index.js'
 import type { Clock, Health, KernelInfo } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
@@ -89,6 +89,7 @@ export function createNodeStatsReader(sources: StatsSources) {
         firstToken: store.firstToken(),
         lastToken: store.lastToken(),
         bytes: store.state.segments.stats.bytes,
+        quota: quotaOf(store),
         eventsPerSecond: rates.perSecond(store, store.lastToken())
       })),
       streams: streams(),
@@ -97,4 +98,9 @@ export function createNodeStatsReader(sources: StatsSources) {
       timestamps
     }
   }
+}
+
+function quotaOf({ quota }: ContextStore): StoreStats['quota'] {
+  const { quotaBytes } = quota
+  return quotaBytes === undefined ? undefined : { usedBytes: quota.usedBytes, quotaBytes }
 }

@@ -119,6 +119,8 @@ export interface StoreStats {
   readonly firstToken: number
   readonly lastToken: number
   readonly bytes: number
+  /** The usage that counts towards the storage quota, and that quota. Absent if the context has none. */
+  readonly quota?: { readonly usedBytes: number; readonly quotaBytes: number } | undefined
   readonly eventsPerSecond: number
 }
 

@@ -10,6 +10,7 @@ import { PeerTopologyUpdater } from './membership/peer-topology-updater.js'
 import { MembershipReconciler } from './membership/reconciler.js'
 import { Rejoiner } from './membership/rejoiner.js'
 import { AdminGroup } from './metadata/admin-group.js'
+import { storageQuotaBytes } from './metadata/context-properties.js'
 import type { RecoveryDecision } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
@@ -72,6 +73,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     onContextsDeleted: contexts => local.noteDeleted(contexts)
   })
   const metadata = () => admin.metadata
+  eventStore.quotaOf = context => storageQuotaBytes(admin.metadata.find(context)?.metaData)
   const common = { ...options, node, admin, metadata, rpc, connected }
   const reports: NodeReports = new NodeReports({
     ...common,

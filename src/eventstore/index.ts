@@ -25,6 +25,8 @@ export type { EventTracker } from './core/read/event-tracker.js'
 export type { QuarantineEntry, QuarantineReason } from './core/removal/quarantine.js'
 export type { QuarantinedEvents, QuarantinedRange } from './core/removal/quarantined-events.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
+export { STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
+export { NEAR_QUOTA_RATIO } from './core/storage-usage.js'
 export { estimateQueryMemoryBytes, type MatchedEvent } from './core/tags/criteria.js'
 export { PayloadTransfer } from './core/transfer/payload-transfer.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
@@ -51,7 +53,6 @@ export {
   type StreamOptions
 } from './features/streams/stream-options.js'
 export type { StreamStatus } from './features/streams/stream-status.js'
-
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
 export {
   type ChangeRequest,

@@ -172,6 +172,25 @@ export const PROBLEM_KINDS = {
     remedy:
       'Fix the cause in the application. The error stays until the application clears it, or the stream is reset or deleted.'
   },
+  backupFailed: {
+    meaning: "The node's last backup failed, or was written but is not current.",
+    remedy:
+      'Fix the cause that `/actuator/health/backup` shows on that node, and [back it up](../how-to/back-up.md) again.'
+  },
+  backupOverdue: {
+    meaning:
+      'No node has backed up a context within `myelin.backup.age-max`, or there has never been a backup.',
+    remedy: 'Check the backup job, and [back up](../how-to/back-up.md) a node that stores the context.'
+  },
+  quotaNearlyReached: {
+    meaning: 'A context uses at least 90% of its [storage quota](../how-to/isolate-tenants.md).',
+    remedy: 'Delete data from the context, or raise `storage.quota` with `myelin update-context`.'
+  },
+  quotaReached: {
+    meaning:
+      'A context has reached its [storage quota](../how-to/isolate-tenants.md). Appends are rejected, but reads still work.',
+    remedy: 'Delete data from the context, or raise `storage.quota` with `myelin update-context`.'
+  },
   upgradeUnfinished: {
     meaning:
       'The nodes run different releases. Features of the newer release stay unavailable until all nodes run it.',

@@ -46,6 +46,8 @@ export interface Problem {
    * the shell, and adds `-S` with the URL of this node. Without a command, the finding ends with `myelin status`, to verify the fix.
    */
   readonly command?: readonly string[] | undefined
+  /** The node to which `command` must be sent instead, such as a member of `_admin` for a change to a context. */
+  readonly commandNode?: string | undefined
   /** Whether other nodes may report the same problem. Reports with the same kind, context and title become one finding. */
   readonly isClusterWide?: boolean | undefined
   /** Whether the node cannot work at all. The component is then DOWN, and answers 503. Ignored for a problem in one context. */

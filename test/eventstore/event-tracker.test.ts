@@ -250,24 +250,27 @@ t.test('streams share one copy of a large event, which is freed once none of the
   t.ok((await send(8)) !== messages[2])
 })
 
-t.test('a stream reads nothing without memory for a batch, and waits at an event that needs more', async t => {
-  const fixture = new Fixture()
-  fixture.append('wanted', 4)
-  fixture.capacity = 0
-  const tracker = fixture.track(0)
-  tracker.start(5)
-  const resumeWith = async (capacity: number) => {
-    fixture.capacity = capacity
-    tracker.resume()
-    await settle()
-    return [fixture.sent, tracker.nextToken]
+t.test(
+  'a stream reads nothing without memory for a batch, and waits at an event that needs more',
+  async t => {
+    const fixture = new Fixture()
+    fixture.append('wanted', 4)
+    fixture.capacity = 0
+    const tracker = fixture.track(0)
+    tracker.start(5)
+    const resumeWith = async (capacity: number) => {
+      fixture.capacity = capacity
+      tracker.resume()
+      await settle()
+      return [fixture.sent, tracker.nextToken]
+    }
+    t.same(await resumeWith(1000), [[], 0])
+    t.same(await resumeWith(550_000), [tokens(0, 4), 4])
+    fixture.append('x'.repeat(600_000), 1)
+    t.same(await resumeWith(550_000), [tokens(0, 4), 4])
+    t.same(await resumeWith(700_000), [tokens(0, 5), 5], 'the wait used no permit')
   }
-  t.same(await resumeWith(1000), [[], 0])
-  t.same(await resumeWith(550_000), [tokens(0, 4), 4])
-  fixture.append('x'.repeat(600_000), 1)
-  t.same(await resumeWith(550_000), [tokens(0, 4), 4])
-  t.same(await resumeWith(700_000), [tokens(0, 5), 5], 'the wait used no permit')
-})
+)
 
 for (const when of ['queued', 'reading'])
   t.test(`a stream that is held while a batch is ${when} continues at the same token`, async t => {

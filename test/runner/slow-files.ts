@@ -18,6 +18,7 @@ export const SLOW_FILES = [
   'test/cluster/dcb-calls.test.ts',
   'test/cluster/deployments/',
   'test/cluster/early-removal.test.ts',
+  'test/cluster/storage-quota.test.ts',
   'test/cluster/event-calls.test.ts',
   'test/cluster/forked-history.test.ts',
   'test/cluster/formation.test.ts',

@@ -16,6 +16,7 @@ import {
   ignoredProperties,
   RETENTION_TIME_PROPERTY
 } from '../../../src/cluster/index.js'
+import { STORAGE_QUOTA_PROPERTY } from '../../../src/eventstore/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { getContextOrThrow } from '../lookups.js'
 import {
@@ -49,6 +50,8 @@ const CONTEXT_PROPERTIES = [
     [DELETES_LAST_COPY_PROPERTY]: `If true, and the context has no SECONDARY, events older than ${RETENTION_TIME_PROPERTY} are permanently deleted on all nodes. The retention time must then include a unit.`,
     [DELETED_EVENTS_PROPERTY]:
       'How a DCB read or condition handles deleted events. The default, fail, returns an error; ignore treats the events as if they had never existed.',
+    [STORAGE_QUOTA_PROPERTY]:
+      'The storage that the context may use on each replica, for example 20GB. At the quota, appends are rejected.',
     'snapshot.retention-time': `How long primaries retain snapshots. ${NO_EFFECT}`
   }).map(([key, description]) => ({ key, description, updatable: true }))
 ]
@@ -229,5 +232,5 @@ function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}
   const keys = ignoredProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${RETENTION_TIME_PROPERTY}, ${DELETES_LAST_COPY_PROPERTY} and ${DELETED_EVENTS_PROPERTY} have an effect`
+    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${STORAGE_QUOTA_PROPERTY}, ${RETENTION_TIME_PROPERTY}, ${DELETES_LAST_COPY_PROPERTY} and ${DELETED_EVENTS_PROPERTY} have an effect`
 }

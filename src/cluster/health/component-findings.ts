@@ -52,8 +52,8 @@ export function describeComponentProblem(
   facts: ClusterObservation
 ): Omit<Finding, 'since'> {
   const { component, kind, severity, context, nodes, omitted, isClusterWide } = problem
-  const { title, meaning, remedy, command } = problem.text ?? describeByKind(problem)
-  const node = nodes.includes(facts.node) ? facts.node : nodes[0]!
+  const { title, meaning, remedy, command, commandNode } = problem.text ?? describeByKind(problem)
+  const node = commandNode ?? (nodes.includes(facts.node) ? facts.node : nodes[0]!)
   const others = omitted ? `. ${omitted} more of this kind ${omitted === 1 ? 'is' : 'are'} not listed` : ''
   return {
     kind,

@@ -66,7 +66,13 @@ function identify({
   }
 }
 
-function describe({ title, meaning, remedy, command }: Problem): NonNullable<ProblemReport['text']> {
+function describe({
+  title,
+  meaning,
+  remedy,
+  command,
+  commandNode
+}: Problem): NonNullable<ProblemReport['text']> {
   // A command with an altered argument would act on something else, so it is either printed exactly or left out.
   const line = Array.isArray(command) ? command.join(' ') : undefined
   const isPrintable = line !== undefined && printable(line, COMMAND_LENGTH_MAX) === line
@@ -74,7 +80,7 @@ function describe({ title, meaning, remedy, command }: Problem): NonNullable<Pro
     title: printable(title, TITLE_LENGTH_MAX),
     meaning: printable(meaning, TEXT_LENGTH_MAX),
     remedy: printable(remedy, TEXT_LENGTH_MAX),
-    ...(isPrintable && { command: command!.map(String) })
+    ...(isPrintable && { command: command!.map(String), ...(commandNode && { commandNode }) })
   }
 }
 

@@ -1,3 +1,4 @@
+import { STORAGE_QUOTA_PROPERTY } from '../../eventstore/index.js'
 import { parseBoolean, parseDataSize, parseDuration, parseList } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 
@@ -16,6 +17,10 @@ const FORMATS = new Map<string, { parse(text: string): unknown; readonly expecte
   [RETENTION_TIME_PROPERTY, DURATION],
   [DELETES_LAST_COPY_PROPERTY, { parse: parseBoolean, expected: 'true or false' }],
   [DELETED_EVENTS_PROPERTY, { parse: text => /^(fail|ignore)$/.exec(text)?.[0], expected: 'fail or ignore' }],
+  [
+    STORAGE_QUOTA_PROPERTY,
+    { parse: parseQuotaBytes, expected: 'a positive size such as 500MB or 20GB, or empty for no quota' }
+  ],
   ['snapshot.retention-time', DURATION],
   ['event.segment-size', SIZE],
   ['snapshot.segment-size', SIZE]
@@ -57,7 +62,13 @@ export function checkProperties(properties: Properties, stored: Properties = {})
 /** Returns the keys of the properties that are stored but have no effect. */
 export function ignoredProperties(properties: Properties): string[] {
   return Object.keys(properties).filter(
-    key => ![RETENTION_TIME_PROPERTY, DELETES_LAST_COPY_PROPERTY, DELETED_EVENTS_PROPERTY].includes(key)
+    key =>
+      ![
+        RETENTION_TIME_PROPERTY,
+        DELETES_LAST_COPY_PROPERTY,
+        DELETED_EVENTS_PROPERTY,
+        STORAGE_QUOTA_PROPERTY
+      ].includes(key)
   )
 }
 
@@ -84,6 +95,17 @@ export function retentionPolicy(
     ignoresDeleted,
     ...(configError && { configError })
   }
+}
+
+/** Returns a context's storage quota in bytes, or undefined if it has none. An invalid value from an earlier release is ignored. */
+export function storageQuotaBytes(properties: Properties | undefined): number | undefined {
+  const text = properties?.[STORAGE_QUOTA_PROPERTY]
+  return text ? parseQuotaBytes(text) : undefined
+}
+
+function parseQuotaBytes(text: string): number | undefined {
+  const bytes = parseDataSize(text) ?? 0
+  return bytes > 0 && Number.isSafeInteger(bytes) ? bytes : undefined
 }
 
 /** Returns whether the properties set a retention time and enable deletion of the last copy. */

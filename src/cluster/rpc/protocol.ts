@@ -267,7 +267,7 @@ export interface ProblemReport extends Pick<Problem, 'severity' | 'context' | 'i
   /** A newer release may send a kind that this release does not know. */
   readonly kind: string
   /** Absent if the node has too many problems to describe them all. */
-  readonly text?: Pick<Problem, 'title' | 'meaning' | 'remedy' | 'command'>
+  readonly text?: Pick<Problem, 'title' | 'meaning' | 'remedy' | 'command' | 'commandNode'>
   /** The number of further problems with the same component, kind and context that the report leaves out. */
   readonly omitted?: number
 }

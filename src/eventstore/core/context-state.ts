@@ -159,6 +159,11 @@ export class ContextState implements StateServices {
     return findTokenAtTime(this, instantMs, Math.min(...postdated))
   }
 
+  /** See `FeatureState.fileBytes`. */
+  get featureFileBytes(): number {
+    return this.#opened.reduce((sum, { fileBytes = 0 }) => sum + fileBytes, 0)
+  }
+
   /** See `FeatureState.isRewritingSegments`. */
   get isRewritingSegments(): boolean {
     return this.#opened.some(state => state.isRewritingSegments)

@@ -6,7 +6,7 @@ import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import type { ApiServices } from './feature.js'
+import type { ApiServices, QuotaRule } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
 import { EventTracker, type EventTrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
@@ -14,6 +14,7 @@ import { awaitCatchUpBeforeStreaming } from './read/stream-start.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './read/time-slicer.js'
 import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
 import { throwIfServerError, toReadError, toWriteError } from './storage-error.js'
+import { StorageQuota } from './storage-quota.js'
 
 /** A new group normally agrees on its feature version within a second or two. */
 const FEATURE_VERSION_WAIT_MS = 5000
@@ -26,6 +27,7 @@ export class ContextStore implements ApiServices {
   readonly stats: ContextStats
   readonly searchScheduler: SearchScheduler
   readonly outOfRangeReaders: OutOfRangeDetector = new OutOfRangeDetector(this)
+  readonly quota: StorageQuota = new StorageQuota(this)
   readonly #trackers = new Set<EventTracker>()
   /** Open event streams that belong to features. */
   readonly #otherReaders = new Set<EventReader>()
@@ -188,12 +190,13 @@ export class ContextStore implements ApiServices {
     return { kind, contextId: this.options.contextId, storedAtMs: this.options.clock.now() }
   }
 
-  async propose(entry: Buffer): Promise<unknown> {
+  async propose(entry: Buffer, rule: QuotaRule = 'limited'): Promise<unknown> {
     throwIfServerError(this.#state.refusal)
     const refusal = this.refuseWrites()
     if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
     try {
-      return await this.options.sequencer.propose(this.options.group, entry)
+      const { sequencer, group } = this.options
+      return await this.quota.admit(entry.length, rule, () => sequencer.propose(group, entry))
     } catch (error) {
       throw toWriteError(error)
     }

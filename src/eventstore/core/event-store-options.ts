@@ -97,6 +97,8 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly readOffloaded?: OffloadedReader | undefined
+  /** Returns the current storage quota of a context, in bytes. */
+  readonly quotaOf?: ((context: string) => number | undefined) | undefined
   readonly tail: TailNotifier
   /**
    * Called when a state received from a peer is corrupt, and after any I/O error in the context's directory. It may also be called while

@@ -59,6 +59,8 @@ export class EventStore {
   readonly indexMemory: IndexMemory
   /** Reads offloaded segments from other nodes. The cluster layer sets it before opening any context. */
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
+  /** Returns the current storage quota of a context, in bytes. The cluster layer sets it before opening any context. */
+  quotaOf: ContextOptions['quotaOf']
   readonly directories: ContextDirectories
   readonly preserved: PreservedStores
   readonly integrity: IntegrityManager
@@ -366,6 +368,7 @@ export class EventStore {
       cache: this.cache,
       indexMemory: this.indexMemory,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
+      quotaOf: this.quotaOf,
       onStorageFailure: error => this.#fail(definition, error),
       tail: new TailNotifier(deps.clock)
     }

@@ -97,6 +97,8 @@ export interface FeatureState<Saved = undefined> {
   checkpointed?(checkpoint: ContextCheckpoint): void
   /** Verifies and repairs the feature's own files during a scrub. */
   verifyFiles?(throttle: BeforeReadHook): Promise<void>
+  /** The size of the feature's own files, in bytes. It counts towards the storage quota. */
+  readonly fileBytes?: number
   /** Whether the feature still has to rewrite segment files of this replica. Only for features that modify events. */
   readonly isRewritingSegments?: boolean
   /** Returns the first token whose timestamp may have been changed to `instantMs` or later. Only for features that modify events. */
@@ -130,6 +132,12 @@ export interface StateServices {
   tokenAt(instantMs: number): Promise<number>
 }
 
+/**
+ * How the storage quota treats an entry (ADR 36). A `limited` entry is rejected at the quota. An entry with `headroom` may exceed the quota
+ * slightly, because erasing data needs space at first. An `exempt` entry is never rejected, so repeating it must not use ever more space.
+ */
+export type QuotaRule = 'limited' | 'headroom' | 'exempt'
+
 /** The services that the core provides to a feature's API. */
 export interface ApiServices {
   readonly name: string
@@ -144,9 +152,9 @@ export interface ApiServices {
   header(kind: number): EntryHeader
   /**
    * Proposes an entry, and resolves with the result of `apply` once the entry is durable and this node has applied it. Rejects with
-   * AXONIQ-9100 if the disk is full.
+   * AXONIQ-9100 if the disk is full, and with AXONIQ-1900 if the storage quota forbids the entry. `rule` defaults to `limited`.
    */
-  propose(entry: Buffer): Promise<unknown>
+  propose(entry: Buffer, rule?: QuotaRule): Promise<unknown>
   /** Waits up to 5 s for the group to adopt a feature version, then rejects with AXONIQ-2311. The error message starts with `subject`. */
   requireFeatureVersion(version: number, subject: string): Promise<void>
   /**

@@ -31,7 +31,9 @@ t.test('a backup on one node counts on every node, also after restarts and witho
   passBackupTime(2 * HOUR_MS)
   t.equal(a.ageHours(), 2, 'before the first backup, the age is that of the cluster')
 
-  await x.backUp('1')
+  const [problem] = (await x.health()).problems!
+  t.match(problem, { kind: 'backupOverdue', command: ['backup', 'create', String, '--stored-only'] })
+  await x.backUp(problem!.command![2]!)
   await until('a knows of the backup', async () => (await a.health()).status === 'UP')
   t.equal(a.ageHours(), 0)
 

@@ -89,6 +89,12 @@ function ContextDetails({ context, state }: { context: ContextState; state: Stat
         <Tile label="Events" value={formatNumber(store && store.lastToken - store.firstToken + 1)} />
         <Tile label="Events per second" value={formatNumber(store?.eventsPerSecond)} />
         <Tile label="Size per replica" value={formatBytes(store?.bytes)} />
+        {store?.quota && (
+          <Tile
+            label="Storage quota"
+            value={`${formatBytes(store.quota.usedBytes)} of ${formatBytes(store.quota.quotaBytes)}`}
+          />
+        )}
       </div>
       <MemberTable
         of={context}

@@ -62,7 +62,7 @@ export const updateContext: AdminCommand = {
   name: 'update-context',
   summary: 'change the properties of a context',
   description:
-    'Properties that you do not specify are left unchanged. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see docs/concepts/retention.md.',
+    'Properties that you do not specify are left unchanged. Only storage.quota, event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see docs/how-to/isolate-tenants.md and docs/concepts/retention.md.',
   options: [
     CONTEXT_OPTION,
     { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }

@@ -40,6 +40,8 @@ export class StateOverlay {
    * between replicas. Values are excluded because some contain error messages or JSON that may differ between releases.
    */
   changesDigest = 0
+  /** The total `bytes` of all layers that checkpoints have written. */
+  flushedBytes = 0
   /** Total size of all changes ever made, in the same unit as `bytes`. */
   writtenBytes = 0
   #layers: Layer[] = [newLayer()]
@@ -135,6 +137,7 @@ export class StateOverlay {
 
   /** Drops the frozen layers. Call it once the checkpoint that contains them is durable. */
   dropFrozen(): void {
+    for (const { bytes } of this.#layers.slice(0, -1)) this.flushedBytes += bytes
     this.#layers = this.#layers.slice(-1)
   }
 

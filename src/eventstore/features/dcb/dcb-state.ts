@@ -78,6 +78,10 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.indexes.current
   }
 
+  get fileBytes(): number {
+    return this.index.stats.tableBytes
+  }
+
   get transformedBefore(): number {
     return this.deps.transformations.transformedBefore
   }

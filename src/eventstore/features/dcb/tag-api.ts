@@ -72,9 +72,10 @@ export class TagApi {
     validateTagChange(request, this.options)
     const token = await this.#existingToken(request)
     const change = { token, tagsMax: this.options.eventTagsMax, request }
+    const rule = kind === DcbEntry.removeTags ? 'exempt' : 'limited'
     const propose = async (original: Buffer) =>
       throwIfServerError(
-        await this.store.propose(encodeTagChange(this.store.header(kind), { ...change, original }))
+        await this.store.propose(encodeTagChange(this.store.header(kind), { ...change, original }), rule)
       )
     const toInclude = await this.#mutex.run(async () => {
       const stored = await this.#storedEvent(token)

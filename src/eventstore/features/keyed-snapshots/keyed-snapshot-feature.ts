@@ -68,7 +68,8 @@ export class KeyedSnapshotApi {
 
   async #propose(kind: number, ...body: Buffer[]): Promise<boolean> {
     this.deps.dcb.requireActive()
-    return (await this.store.propose(encodeEntry(this.store.header(kind), ...body))) !== false
+    const rule = kind === KeyedSnapshotEntry.delete ? 'exempt' : 'limited'
+    return (await this.store.propose(encodeEntry(this.store.header(kind), ...body), rule)) !== false
   }
 }
 

@@ -85,7 +85,9 @@ export class ScheduleApi {
   }
 
   #propose(kind: number, ...body: Buffer[]): Promise<unknown> {
-    return this.store.propose(encodeEntry(this.store.header(kind), ...body))
+    // Publishing only moves an event that the quota has already admitted.
+    const rule = kind === ScheduleEntry.schedule ? 'limited' : 'exempt'
+    return this.store.propose(encodeEntry(this.store.header(kind), ...body), rule)
   }
 }
 

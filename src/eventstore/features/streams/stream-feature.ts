@@ -127,7 +127,9 @@ export class StreamApi {
   async propose(change: StreamChange): Promise<boolean> {
     const { store } = this
     const result = await store.propose(
-      encodeEntry(store.header(StreamEntry.change), Buffer.from(JSON.stringify(change)))
+      encodeEntry(store.header(StreamEntry.change), Buffer.from(JSON.stringify(change))),
+      // Readers need every change, and the limits on streams bound the space that they take.
+      'exempt'
     )
     throwIfServerError(result)
     return result === true

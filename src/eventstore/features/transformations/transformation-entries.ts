@@ -45,7 +45,8 @@ export async function proposeStep(
   const text = Buffer.from(JSON.stringify(step), 'utf8')
   const body = encodeEventFrames(events, LENGTH_BYTES + text.length)
   text.copy(body, body.writeUInt32BE(text.length))
-  throwIfServerError(await store.propose(encodeEntry(store.header(TransformationEntry.step), body)))
+  const rule = step.kind === 'start' || step.kind === 'change' ? 'headroom' : 'exempt'
+  throwIfServerError(await store.propose(encodeEntry(store.header(TransformationEntry.step), body), rule))
 }
 
 export function decodeStep(entry: Buffer): {

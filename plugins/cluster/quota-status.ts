@@ -1,0 +1,79 @@
+import type { Cluster } from '../../src/cluster/index.js'
+import { type EventStore, NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from '../../src/eventstore/index.js'
+import {
+  counter,
+  gauge,
+  type HealthCheck,
+  healthOf,
+  type MetricsSource,
+  type Problem
+} from '../../src/kernel/index.js'
+
+const MIB = 1024 * 1024
+/** The suggested quota is this many times the current usage. */
+const SUGGESTED_GROWTH = 1.5
+
+/** Creates the `storageQuota` component of /actuator/health, which reports the contexts that are near or at their quota. */
+export function quotaHealth({ admin, reports }: Cluster, eventStore: EventStore): HealthCheck {
+  return {
+    name: 'storageQuota',
+    check: () =>
+      healthOf(
+        eventStore.stores().flatMap(({ name: context, quota }): Problem[] => {
+          const { quotaBytes } = quota
+          if (quotaBytes === undefined) return []
+          const { usedBytes } = quota
+          if (usedBytes < NEAR_QUOTA_RATIO * quotaBytes) return []
+          const isFull = usedBytes >= quotaBytes
+          const suggestedMiB = Math.ceil((SUGGESTED_GROWTH * Math.max(usedBytes, quotaBytes)) / MIB)
+          const usage = `It uses ${Math.floor((100 * usedBytes) / quotaBytes)}% of its ${quotaBytes} bytes`
+          return [
+            {
+              kind: isFull ? 'quotaReached' : 'quotaNearlyReached',
+              severity: isFull ? 'broken' : 'degraded',
+              context,
+              title: `Context ${context} ${isFull ? 'has reached' : 'is close to'} its storage quota`,
+              meaning: `${usage}. ${isFull ? 'Appends are' : 'At the quota, appends will be'} rejected, but reads still work`,
+              remedy: 'Delete data from the context, or check the free disk space and raise the quota',
+              command: [
+                'update-context',
+                '-c',
+                context,
+                '-prop',
+                `${STORAGE_QUOTA_PROPERTY}=${suggestedMiB}MB`
+              ],
+              commandNode: reports.leaderOf(admin.metadata.admin.group),
+              isClusterWide: true
+            }
+          ]
+        })
+      )
+  }
+}
+
+/** Creates the `myelin.context.storage.*` metrics of the contexts that this node stores. */
+export function quotaMetrics(eventStore: EventStore): MetricsSource {
+  return {
+    *measurements() {
+      for (const { name: context, quota } of eventStore.stores()) {
+        const tags = { context }
+        yield gauge(
+          'myelin.context.storage.used',
+          'Storage that the replica of a context uses. It includes the state store only if the context has a quota.',
+          quota.usedBytes,
+          tags,
+          'bytes'
+        )
+        const { quotaBytes } = quota
+        if (quotaBytes === undefined) continue
+        yield gauge('myelin.context.storage.quota', 'Storage quota of a context', quotaBytes, tags, 'bytes')
+        yield counter(
+          'myelin.context.storage.rejected',
+          'Writes rejected because a context was at its storage quota',
+          quota.rejections,
+          tags
+        )
+      }
+    }
+  }
+}
