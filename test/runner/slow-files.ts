@@ -84,6 +84,8 @@ export const SLOW_FILES = [
   'test/kernel/examples.test.ts',
   'test/kernel/logging/logging.test.ts',
   'test/kernel/plugin-recipes.test.ts',
+  'test/messaging/query/load-balancer.test.ts',
+  'test/messaging/subscription/bursts.test.ts',
   'test/messaging/peers/interleavings.test.ts',
   'test/monitoring/prometheus.test.ts',
   'test/plugins/backup/',
