@@ -45,6 +45,7 @@ export default definePlugin({
         clock: bound.get(Clock),
         log: bound.get(Logger).child({ logger: 'io.axoniq.axonserver.message' }),
         randomId: randomUUID,
+        random: Math.random,
         memory: bound.get(Admission).memory,
         node: messagingNode(settings, bound, log),
         calls: bound.find(NodeCalls)

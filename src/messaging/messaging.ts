@@ -60,6 +60,8 @@ export interface MessagingDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** Returns a number in [0, 1). */
+  readonly random: () => number
   /** The memory that messages in progress are charged to. */
   readonly memory?: SharedResource
   readonly node: MessagingNode
@@ -103,7 +105,16 @@ export class Messaging {
     this.slicer = new TimeSlicer(clock)
     this.topology = new TopologyPublisher(clock, this.slicer)
     const { served, admission, clients, topology, slicer } = this
-    const routerDeps = { clock, log, randomId, clients, handlers: topology, admission, memory }
+    const routerDeps = {
+      random: deps.random,
+      clock,
+      log,
+      randomId,
+      clients,
+      handlers: topology,
+      admission,
+      memory
+    }
     this.commands = new CommandRouter(options.commands, routerDeps)
     this.queries = new QueryRouter(options.queries, routerDeps)
     this.topology.addDirectory(this.commands)

@@ -118,7 +118,10 @@ export function messagingWith(
   const clock = new ManualClock()
   let ids = 0
   const randomId = () => `id-${++ids}`
-  const messaging = new Messaging({ ...defaultOptions, ...changes }, { clock, log, randomId, node, memory })
+  const messaging = new Messaging(
+    { ...defaultOptions, ...changes },
+    { clock, log, randomId, random: Math.random, node, memory }
+  )
   return { messaging, clock }
 }
 

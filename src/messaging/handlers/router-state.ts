@@ -25,6 +25,8 @@ export interface RouterDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** Returns a number in [0, 1). */
+  readonly random: () => number
   readonly clients: ClientRegistry
   readonly handlers: RegistrationListener
   readonly admission: ShutdownGate
@@ -40,6 +42,8 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** Returns a number in [0, 1). */
+  readonly random: () => number
   readonly clients: ClientRegistry
   readonly handlers: RegistrationListener
   readonly admission: ShutdownGate
@@ -56,6 +60,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     this.clock = deps.clock
     this.log = deps.log
     this.randomId = deps.randomId
+    this.random = deps.random
     this.clients = deps.clients
     this.handlers = deps.handlers
     this.admission = deps.admission

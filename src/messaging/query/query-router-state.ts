@@ -32,7 +32,7 @@ export class QueryRouterState extends RouterState<QueryOptions> {
     return new LoadBalancer({
       requestsMin: this.options.selectorRequestsMin,
       now: () => this.clock.monotonicMs(),
-      random: Math.random,
+      random: this.random,
       ejected: (clientId, durationMs) => this.#ejected({ context, query, clientId, durationMs })
     })
   }

@@ -31,6 +31,7 @@ export class TestCluster {
       {
         clock: this.clock,
         log: silentLogger,
+        random: Math.random,
         randomId: () => `${name}-${++ids}`,
         node: { ...testNode, name },
         calls: this.network.callsOf(name)

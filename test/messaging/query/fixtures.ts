@@ -1,9 +1,11 @@
 import {
+import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
   AdmissionControl,
   ManualClock,
   silentLogger,
   unlimitedReservation
 } from '../../../src/kernel/index.js'
+
 import {
   ClientRegistry,
   type HandlerRegistration,
@@ -50,6 +52,7 @@ export class FakeStream implements OutboundStream {
 
 export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = new AdmissionControl()) {
   const clock = new ManualClock()
+  const random = new SeededRandom(1)
   let ids = 0
   const randomId = () => `id-${++ids}`
   const clients = new ClientRegistry(randomId, clock)
@@ -60,7 +63,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = ne
   const handlers = { handlerAdded: record('+'), handlerRemoved: record('-') }
   const queries = new QueryRouter(
     { ...defaultOptions.queries, ...changes },
-    { clock, log: silentLogger, randomId, clients, handlers, admission: new ShutdownGate(), memory }
+    { clock, log: silentLogger, randomId, random: () => random.next(), clients, handlers, admission: new ShutdownGate(), memory }
   )
   return { queries, clock, clients, topology }
 }

@@ -52,7 +52,13 @@ export async function startServer(
   const log = new RecordingLogger()
   const messaging = new Messaging(
     { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...changes },
-    { clock: systemClock, log: silentLogger, randomId: () => `id-${++ids}`, node: testNode }
+    {
+      clock: systemClock,
+      log: silentLogger,
+      random: Math.random,
+      randomId: () => `id-${++ids}`,
+      node: testNode
+    }
   )
   logConnections(messaging, log)
   const contexts = new Set(['default', 'other'])

@@ -62,6 +62,7 @@ export class QueryTestServer {
         clock: systemClock,
         log: silentLogger,
         randomId,
+        random: Math.random,
         clients: new ClientRegistry(randomId, systemClock),
         handlers: { handlerAdded() {}, handlerRemoved() {} },
         admission: new ShutdownGate(),
