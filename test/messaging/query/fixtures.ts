@@ -1,11 +1,9 @@
 import {
-import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
   AdmissionControl,
   ManualClock,
   silentLogger,
   unlimitedReservation
 } from '../../../src/kernel/index.js'
-
 import {
   ClientRegistry,
   type HandlerRegistration,
@@ -15,6 +13,7 @@ import {
   QueryRouter,
   ShutdownGate
 } from '../../../src/messaging/index.js'
+import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import type { MetaDataValue, ProcessingInstruction } from '../../../src/wire/generated/common.js'
 import {
   QueryProviderInbound,
@@ -63,7 +62,16 @@ export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = ne
   const handlers = { handlerAdded: record('+'), handlerRemoved: record('-') }
   const queries = new QueryRouter(
     { ...defaultOptions.queries, ...changes },
-    { clock, log: silentLogger, randomId, random: () => random.next(), clients, handlers, admission: new ShutdownGate(), memory }
+    {
+      clock,
+      log: silentLogger,
+      randomId,
+      random: () => random.next(),
+      clients,
+      handlers,
+      admission: new ShutdownGate(),
+      memory
+    }
   )
   return { queries, clock, clients, topology }
 }
