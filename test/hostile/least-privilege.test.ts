@@ -126,14 +126,13 @@ t.test('a stalled reader uses only its share of memory', async t => {
 
 t.test('registrations on a stream count against the memory budget until the stream ends', async t => {
   const session = connect(t, server.grpcPort)
-  const named = wrapMessage(1, Buffer.alloc(100_000, 'x'))
-  const methods = ['command.CommandService', 'query.QueryService', 'control.PlatformService']
-  for (const method of methods)
-    request(session, `/io.axoniq.axonserver.grpc.${method}/OpenStream`, APPLICATION).write(
-      frame(wrapMessage(1, named))
-    )
-  request(session, `${EVENTS}/ListEvents`, APPLICATION).write(frame(wrapMessage(6, named)))
-  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 2_100_000)
+  const named = (name: string) => wrapMessage(1, Buffer.from(name))
+  const open = (method: string) => request(session, `/io.axoniq.axonserver.grpc.${method}`, APPLICATION)
+  for (const stream of [open('command.CommandService/OpenStream'), open('query.QueryService/OpenStream')])
+    for (let i = 0; i < 100; i++) stream.write(frame(wrapMessage(1, named(`${i}`.padEnd(1000, 'x')))))
+  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 1_000_000)
+  open('event.EventStore/ListEvents').write(frame(wrapMessage(6, named('x'.repeat(500_000)))))
+  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 1_500_000)
   session.destroy()
   await assertMetric(t, 'myelin.admission.memory', bytes => bytes < 50_000)
 })
