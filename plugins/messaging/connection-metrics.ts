@@ -2,7 +2,7 @@ import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
 /** Returns the metrics of connected applications. */
-export function connectionMetrics({ clients, instructions, slicer, topology }: Messaging): MetricsSource {
+export function connectionMetrics({ clients, instructions, scheduler, topology }: Messaging): MetricsSource {
   return {
     *measurements() {
       const { connects, disconnects, connectedMs, longestMs } = clients.stats
@@ -37,8 +37,8 @@ export function connectionMetrics({ clients, instructions, slicer, topology }: M
       )
       yield gauge(
         'myelin.messaging.deferred',
-        'Registrations, reports and lists waiting for a later turn of the event loop',
-        slicer.waiting
+        'Registrations, reports and lists waiting for a later event loop tick',
+        scheduler.waiting
       )
       yield gauge(
         'myelin.topology.subscribers',

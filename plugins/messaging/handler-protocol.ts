@@ -25,7 +25,7 @@ export interface HandlerProtocol<S> {
   refuseOther?(stream: S, message: Buffer, error: unknown): void
 }
 
-export type ServeHandlerOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log' | 'slicer'>
+export type ServeHandlerOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log' | 'scheduler'>
 
 /** Returns the listener that applies the instructions of an `OpenStream` call to its handler stream. */
 export function serveHandler<S extends HandlerStream>(

@@ -94,6 +94,6 @@ export default definePlugin({
 
 function serveOptions(services: Services) {
   const log = services.get(Logger).child({ logger: 'io.axoniq.axonserver.grpc' })
-  const { node, slicer } = services.get(MessagingToken)
-  return { nodeName: node.name, log, slicer }
+  const { node, scheduler } = services.get(MessagingToken)
+  return { nodeName: node.name, log, scheduler }
 }

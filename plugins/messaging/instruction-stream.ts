@@ -1,5 +1,5 @@
 import type { Logger } from '../../src/kernel/index.js'
-import { checkName, peekName, type TimeSlicer } from '../../src/messaging/index.js'
+import { checkName, type FairScheduler, peekName } from '../../src/messaging/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import {
@@ -42,8 +42,8 @@ export interface InstructionStreamOptions {
   readonly fields: InstructionFieldNumbers
   readonly nodeName: string
   readonly log: Logger
-  readonly slicer: TimeSlicer
-  /** Returns whether the `oneof` member with the number `field` is cheap and on the path of a message, so that it bypasses the slicer. */
+  readonly scheduler: FairScheduler
+  /** Returns whether the `oneof` member with the number `field` is cheap and on the path of a message, so that it bypasses the scheduler. */
   readonly isUrgent: (field: number) => boolean
   /** The kind of client, for log messages; for example `command handler`. */
   readonly sender: string
@@ -57,7 +57,7 @@ export interface InstructionStreamOptions {
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
   readonly #retained: RegistrationMemoryTracker
-  /** The work that waits for the slicer, in order. The call is paused meanwhile, so this holds little more than one message. */
+  /** The work that waits for the scheduler, in order. The call is paused meanwhile, so this holds little more than one message. */
   readonly #backlog: (() => void)[] = []
   #isBacklogged = false
   /** Number of reasons for which the call is paused. */
@@ -119,7 +119,7 @@ export class InstructionStream implements StreamListener {
   }
 
   #runNext(): void {
-    this.options.slicer.run(this.options.call.context, () => {
+    this.options.scheduler.run(this.options.call.context, () => {
       try {
         this.#backlog[0]!()
       } catch (error) {

@@ -40,7 +40,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         handle: (request, call) => {
           call.rights.check(call.context)
           validateMessage(request, IDENTIFICATION_SCHEMA)
-          messaging.slicer
+          messaging.scheduler
             .call(
               () =>
                 call.reply(
@@ -75,7 +75,7 @@ function directClient(
 }
 
 /** Opens the platform stream of a client. */
-function openStream(call: StreamCall, { platform, node, slicer }: Messaging, log: Logger): StreamListener {
+function openStream(call: StreamCall, { platform, node, scheduler }: Messaging, log: Logger): StreamListener {
   const session = platform.openStream(call.context, call)
   return new InstructionStream({
     call,
@@ -84,7 +84,7 @@ function openStream(call: StreamCall, { platform, node, slicer }: Messaging, log
     fields: FIELDS,
     nodeName: node.name,
     log,
-    slicer,
+    scheduler,
     sender: 'client',
     isUrgent: field => field === FIELDS.heartbeat,
     process: (field, request, retained) => receive(session, retained, field, request)

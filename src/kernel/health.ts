@@ -50,7 +50,7 @@ export interface Problem {
   readonly commandNode?: string | undefined
   /** Whether other nodes may report the same problem. Reports with the same kind, context and title become one finding. */
   readonly isClusterWide?: boolean | undefined
-  /** Whether the node cannot work at all. The component is then DOWN, and answers 503. Ignored for a problem in one context. */
+  /** Whether the node cannot work at all. The component is then DOWN, and responds with 503. Ignored for a problem in one context. */
   readonly isDown?: boolean | undefined
   /**
    * Marks a symptom, whose cause the cluster normally reports with a better remedy. It becomes a finding only after it has lasted for some

@@ -11,7 +11,7 @@ import { ClusterActivity } from './activity/cluster-activity.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
 import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
-import { TimeSlicer } from './flow/time-slicer.js'
+import { FairScheduler } from './flow/fair-scheduler.js'
 import type { RouterOptions } from './handlers/router-state.js'
 import { drainNode } from './node-drain.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
@@ -76,7 +76,7 @@ export class Messaging {
   readonly served: ServedContexts
   readonly admission: ShutdownGate
   readonly clients: ClientRegistry
-  readonly slicer: TimeSlicer
+  readonly scheduler: FairScheduler
   readonly topology: TopologyPublisher
   readonly commands: CommandRouter
   readonly queries: QueryRouter
@@ -102,9 +102,9 @@ export class Messaging {
     this.served = new ServedContexts(node.name)
     this.admission = new ShutdownGate(this.served)
     this.clients = new ClientRegistry(randomId, clock, options.entriesPerContextMax)
-    this.slicer = new TimeSlicer(clock)
-    this.topology = new TopologyPublisher(clock, this.slicer)
-    const { served, admission, clients, topology, slicer } = this
+    this.scheduler = new FairScheduler(clock)
+    this.topology = new TopologyPublisher(clock, this.scheduler)
+    const { served, admission, clients, topology, scheduler } = this
     const routerDeps = {
       random: deps.random,
       clock,
@@ -136,11 +136,11 @@ export class Messaging {
     })
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
     const { commands, queries, platform } = this
-    const components = { served, admission, clients, commands, queries, platform, clock, slicer }
+    const components = { served, admission, clients, commands, queries, platform, clock, scheduler }
     const { calls } = deps
     if (calls !== undefined)
       this.peers = new PeerMessaging(options.peers, { ...components, calls, processors, instructMs })
-    this.processors = new EventProcessors(processors, platform, slicer, this.peers?.clients)
+    this.processors = new EventProcessors(processors, platform, scheduler, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, deps)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...components, node: node.name, loads: this.peers?.loads })

@@ -24,7 +24,7 @@ export const TaggedTag = { event: 10, tag: 18 } as const
 /** Replaces an empty event version, which Axon Framework 5 cannot handle (AxonFramework#4625). This is the framework's own default. */
 const DEFAULT_VERSION = Buffer.from('0.0.1')
 const EMPTY: Buffer = Buffer.alloc(0)
-/** Room for the fields that a translation usually adds. */
+/** Capacity for the fields that a translation usually adds. */
 const ADDED_BYTES = 64
 
 /** The type and identifier of an aggregate, as UTF-8 bytes. */

@@ -1,6 +1,6 @@
 import { ClientId, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
 import { groupBy } from '../../../src/kernel/index.js'
-import type { ActivityRows, MessageKind, Messaging, TimeSlicer } from '../../../src/messaging/index.js'
+import type { ActivityRows, FairScheduler, MessageKind, Messaging } from '../../../src/messaging/index.js'
 import {
   type CallRights,
   clusterWideResponse,
@@ -126,7 +126,7 @@ function commandRoutes({ activity, node: self }: Messaging): HttpRoute[] {
   ]
 }
 
-function queryRoutes({ activity, slicer }: Messaging): HttpRoute[] {
+function queryRoutes({ activity, scheduler }: Messaging): HttpRoute[] {
   const countSubscriptions = (
     list: 'subscriptionsByQuery' | 'subscriptionsByComponent',
     name: string,
@@ -157,7 +157,7 @@ function queryRoutes({ activity, slicer }: Messaging): HttpRoute[] {
         )
       ),
       handle: ({ rights }) =>
-        listResponse(activity.list('queryHandlers'), { rights }, rows => groupByQuery(rows, slicer))
+        listResponse(activity.list('queryHandlers'), { rights }, rows => groupByQuery(rows, scheduler))
     }),
     defineRoute({
       ...QUERIES,
@@ -173,7 +173,7 @@ function queryRoutes({ activity, slicer }: Messaging): HttpRoute[] {
           (
             await groupByQuery(
               rows.filter(({ componentName }) => componentName === params.component),
-              slicer
+              scheduler
             )
           ).map(({ query, resultNames }) => ({ name: query, responseTypes: resultNames }))
         )
@@ -238,11 +238,11 @@ async function countHandled(activity: Messaging['activity'], kind: MessageKind, 
   return { headers: missingNodeHeaders(handlers, handled), rows }
 }
 
-/** Number of queries that one task of the slicer describes. */
+/** Number of queries that one task of the scheduler describes. */
 const QUERIES_PER_TASK = 2000
 
-async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], slicer: TimeSlicer) {
-  const byName = await slicer.call(() =>
+async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], scheduler: FairScheduler) {
+  const byName = await scheduler.call(() =>
     groupBy(
       handlers.flatMap(handler => handler.queries.map(query => ({ handler, query }))),
       ({ query }) => query.name
@@ -259,9 +259,9 @@ async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], 
       }))
     }
   }
-  const names = await slicer.call(() => [...byName.keys()].sort())
+  const names = await scheduler.call(() => [...byName.keys()].sort())
   const described: ReturnType<typeof describe>[] = []
   for (let at = 0; at < names.length; at += QUERIES_PER_TASK)
-    described.push(...(await slicer.call(() => names.slice(at, at + QUERIES_PER_TASK).map(describe))))
+    described.push(...(await scheduler.call(() => names.slice(at, at + QUERIES_PER_TASK).map(describe))))
   return described
 }

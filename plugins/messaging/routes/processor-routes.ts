@@ -89,7 +89,12 @@ const INSTRUCTIONS = [
 ] as const
 
 /** Returns the routes that list, control and balance the event processors of connected applications. */
-export function processorRoutes({ processors, processorBalancer, served, slicer }: Messaging): HttpRoute[] {
+export function processorRoutes({
+  processors,
+  processorBalancer,
+  served,
+  scheduler
+}: Messaging): HttpRoute[] {
   const list = async <Json>(
     scope: ListScope & { readonly component?: string },
     toJson: (statuses: readonly ProcessorStatus[]) => Json
@@ -101,7 +106,7 @@ export function processorRoutes({ processors, processorBalancer, served, slicer 
       .filter(status => component === undefined || componentsOf(status).includes(component))
     return {
       headers: missingNodeHeaders({ silent }, { silent: served.disconnectedNodes }),
-      json: await slicer.call(() => toJson(selected))
+      json: await scheduler.call(() => toJson(selected))
     }
   }
   const balance = (path: string, params: typeof ProcessorParams | typeof ComponentParams) =>

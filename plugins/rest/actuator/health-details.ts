@@ -59,13 +59,13 @@ export class HealthDetails {
     const keysByContext = groupBy(Object.keys(details), key => pattern?.exec(key)?.[1])
     const share = Math.min(CONTEXT_SIZE_MAX, CONTEXTS_SIZE_MAX / keysByContext.size)
     for (const [context, keys] of keysByContext) {
-      let room = context === undefined ? NODE_SIZE_MAX : share
+      let remaining = context === undefined ? NODE_SIZE_MAX : share
       await slice.forEach(keys, key => {
         if (details[key] === undefined) return
         const json = member(key, details[key])
-        if (json.length > room)
+        if (json.length > remaining)
           return void result.#omitted.set(context, (result.#omitted.get(context) ?? 0) + 1)
-        room -= json.length
+        remaining -= json.length
         result.#details.push({ context, json, isPublic: PUBLIC_KEYS.get(component)?.test(key) ?? false })
       })
     }

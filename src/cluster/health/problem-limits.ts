@@ -16,7 +16,7 @@ const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu
 type ComponentProblem = Problem & { readonly component: string }
 
 /**
- * Bounds the number and the size of a node's problems. The node's own problems come first, and then the contexts take turns, so that no
+ * Bounds the number and the size of a node's problems. The node's own problems come first, and then the contexts round-robin, so that no
  * context can push out another. Beyond `DESCRIBED_PROBLEMS_MAX`, each component, kind and context keeps one entry without texts.
  */
 export function limitProblems(problems: readonly ComponentProblem[]): ProblemReport[] {
@@ -30,15 +30,15 @@ export function limitProblems(problems: readonly ComponentProblem[]): ProblemRep
     group.slice(0, PROBLEMS_PER_KIND_MAX).map((problem, rank) => ({ problem, rank, group }))
   )
   ranked.sort((a, b) => a.rank - b.rank)
-  const inTurns = [...groupBy(ranked, ({ problem }) => problem.context)]
+  const interleaved = [...groupBy(ranked, ({ problem }) => problem.context)]
     .flatMap(([context, own]) =>
-      own.map((entry, turn) => ({ ...entry, turn: context === undefined ? -1 : turn }))
+      own.map((entry, round) => ({ ...entry, round: context === undefined ? -1 : round }))
     )
-    .sort((a, b) => a.turn - b.turn)
-  const kept = inTurns.filter(({ rank }, i) => i < DESCRIBED_PROBLEMS_MAX || rank === 0)
-  const keptByGroup = groupBy(kept, ({ group }) => group)
-  return kept.map(({ problem, rank, group }, i) => {
-    const omitted = rank === 0 ? group.length - keptByGroup.get(group)!.length : 0
+    .sort((a, b) => a.round - b.round)
+  const retained = interleaved.filter(({ rank }, i) => i < DESCRIBED_PROBLEMS_MAX || rank === 0)
+  const retainedByGroup = groupBy(retained, ({ group }) => group)
+  return retained.map(({ problem, rank, group }, i) => {
+    const omitted = rank === 0 ? group.length - retainedByGroup.get(group)!.length : 0
     return {
       ...identify(problem),
       ...(omitted > 0 && { omitted }),

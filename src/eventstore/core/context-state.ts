@@ -11,7 +11,7 @@ import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
 import { findTokenAtTime } from './read/token-search.js'
 import { quarantineFiles } from './removal/quarantine.js'
-import { ApplyPacer } from './state/apply-pacer.js'
+import { ApplyThrottle } from './state/apply-throttle.js'
 import { initialKeySpace } from './state/keys.js'
 import { SegmentFlusher } from './state/segment-flusher.js'
 import { StateOverlay } from './state/state-overlay.js'
@@ -27,7 +27,7 @@ export class ContextState implements StateServices {
   readonly index: AggregateIndex
   readonly times: TimeIndex
   readonly overlay: StateOverlay
-  readonly pacer: ApplyPacer
+  readonly applyThrottle: ApplyThrottle
   featureVersion = 1
   readonly #states: FeatureInstances<FeatureState<unknown>>
   readonly #opened: FeatureState<unknown>[] = []
@@ -50,7 +50,7 @@ export class ContextState implements StateServices {
     this.times = events.times
     this.overlay = new StateOverlay(options.store)
     this.#flush = new SegmentFlusher(events.segments, options)
-    this.pacer = new ApplyPacer(this.overlay, this.#flush, options.clock)
+    this.applyThrottle = new ApplyThrottle(this.overlay, this.#flush, options.clock)
   }
 
   /** Opens the state as of a checkpoint, or an empty state if there is none. */
@@ -138,7 +138,7 @@ export class ContextState implements StateServices {
       events: frames
     }
     const at = this.segments.append(record)
-    this.pacer.eventsStored(frames.length)
+    this.applyThrottle.eventsStored(frames.length)
     indexTransaction(this.index, scan, at)
     for (const state of this.#eventObservers) state.eventsStored?.(record, at)
     return { firstToken, count }

@@ -120,8 +120,9 @@ export class RunningContext implements StateMachine {
   }
 
   prepare(data: Buffer): Promise<void> | undefined {
-    const { pacer } = this.state
-    if (pacer.isPauseDue) return pacer.pause(() => this.#checkpoint()).then(() => this.prepare(data))
+    const { applyThrottle } = this.state
+    if (applyThrottle.isPauseDue)
+      return applyThrottle.pause(() => this.#checkpoint()).then(() => this.prepare(data))
     return this.state.prepare(data)?.catch((error: unknown) => this.#recoverFromFailedPrepare(data, error))
   }
 

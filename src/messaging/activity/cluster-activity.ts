@@ -45,7 +45,7 @@ export class ClusterActivity {
     return this.gather({
       method: listRpc<ActivityRows[List]>(list),
       request: {},
-      own: await deps.slicer.call(() => ACTIVITY_READERS[list](deps)),
+      own: await deps.scheduler.call(() => ACTIVITY_READERS[list](deps)),
       ofOlder: async node =>
         (peers &&
           LEGACY_ACTIVITY_READERS[list]?.(
@@ -76,7 +76,7 @@ export class ClusterActivity {
     const merge = () =>
       [...byNode.keys()].sort().flatMap(node => byNode.get(node)!.map(row => ({ ...row, node })))
     return {
-      rows: await this.deps.slicer.call(merge),
+      rows: await this.deps.scheduler.call(merge),
       silent: [...disconnectedNodes, ...failed.filter(name => !older.includes(name))].sort(),
       older: older.toSorted()
     }
@@ -86,7 +86,7 @@ export class ClusterActivity {
 /** Returns the rpc methods through which other nodes request this node's lists; see `ClusterActivity`. */
 export function activityMethods(sources: ActivitySources): UnaryMethod[] {
   return Object.entries(ACTIVITY_READERS).map(([list, read]) =>
-    rpcHandler(listRpc(list), () => sources.slicer.call(() => read(sources)))
+    rpcHandler(listRpc(list), () => sources.scheduler.call(() => read(sources)))
   )
 }
 

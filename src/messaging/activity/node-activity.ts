@@ -50,7 +50,7 @@ export interface ActivityRows {
 
 export type ActivityKind = keyof ActivityRows
 
-export type ActivitySources = Pick<MessagingComponents, 'clients' | 'commands' | 'queries' | 'slicer'>
+export type ActivitySources = Pick<MessagingComponents, 'clients' | 'commands' | 'queries' | 'scheduler'>
 
 /** The functions that produce this node's rows for each list. */
 export const ACTIVITY_READERS: {

@@ -88,7 +88,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     }
     const durationMs = clock.monotonicMs() - pending.receivedAtMs
     const timer = stats.timers.record(this.name, head.name, head.clientId, handler!.clientId, durationMs)
-    stats.answered(this.name, durationMs)
+    stats.responded(this.name, durationMs)
     if (isError) stats.handlerErrors++
     if (isError && timer !== undefined) timer.errors++
     if (!pending.isAbandoned) caller(response)

@@ -62,7 +62,7 @@ export class FailureTable {
       name: truncate(name, NAME_CHARACTERS_MAX),
       reason: REASONS[code] ?? 'refused'
     }
-    const isTracked = failures.entries.has(keyOf(subject)) || makeRoom(failures.entries, nowMs)
+    const isTracked = failures.entries.has(keyOf(subject)) || evictIfFull(failures.entries, nowMs)
     const last = { code, message: truncate(message, MESSAGE_CHARACTERS_MAX) }
     const entry = entryOf(failures.entries, isTracked ? subject : { ...subject, name: OTHER_NAMES }, last)
     entry.count++
@@ -116,7 +116,7 @@ function entryOf(entries: Map<string, Entry>, subject: Subject, last: MessageFai
 }
 
 /** Returns whether another name can be tracked, evicting idle names if necessary. */
-function makeRoom(entries: Map<string, Entry>, nowMs: number): boolean {
+function evictIfFull(entries: Map<string, Entry>, nowMs: number): boolean {
   for (const [key, { lastAtMs }] of entries) {
     if (entries.size < FAILURE_NAMES_MAX) break
     if (nowMs - lastAtMs >= EVICTION_AGE_MS) entries.delete(key)

@@ -10,7 +10,7 @@ export class MessageStats {
   /** Arrival rates by context. */
   readonly rates = new Map<string, RateMeter>()
   readonly timers = new MessageTimers()
-  /** The latencies of the messages that a handler has answered, by context. */
+  /** The latencies of the messages that a handler has responded to, by context. */
   readonly latencies = new Map<string, DurationHistogram>()
   /** Number of errors that the server generated itself, by error code. Excludes subscription queries. */
   readonly failures = new Map<ErrorCode, number>()
@@ -39,7 +39,7 @@ export class MessageStats {
     rate.mark()
   }
 
-  answered(context: string, durationMs: number): void {
+  responded(context: string, durationMs: number): void {
     this.latencies.get(context)?.record(durationMs)
   }
 

@@ -33,7 +33,7 @@ interface ReconnectRequest {
   readonly context?: string | undefined
 }
 
-export interface RemoteClientsDeps extends Pick<MessagingComponents, 'served' | 'platform' | 'slicer'> {
+export interface RemoteClientsDeps extends Pick<MessagingComponents, 'served' | 'platform' | 'scheduler'> {
   readonly rpc: RpcClient
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */
@@ -78,9 +78,9 @@ export class RemoteClients implements RemoteProcessors {
 
   /** Returns the rpc methods through which other nodes collect reports from this node's clients and send instructions to them. */
   methods(): readonly UnaryMethod[] {
-    const { platform, processors, slicer } = this.deps
+    const { platform, processors, scheduler } = this.deps
     return [
-      rpcHandler(ClientsRpc.processors, () => slicer.call(() => [...processors.all()].map(toReportJson))),
+      rpcHandler(ClientsRpc.processors, () => scheduler.call(() => [...processors.all()].map(toReportJson))),
       rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>
         platform.requestReconnect(clientId, reason, context)
       ),

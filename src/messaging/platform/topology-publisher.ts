@@ -1,6 +1,6 @@
 import type { Clock } from '../../kernel/index.js'
 import { UpdateType } from '../../wire/generated/control.js'
-import type { TimeSlicer } from '../flow/time-slicer.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { HandlerDirectory, HandlerRegistration, RegistrationListener } from '../handlers/handler.js'
 import { encodeInstruction } from './instruction-tracker.js'
 
@@ -14,8 +14,8 @@ export interface TopologySubscriber {
   write(message: Buffer): boolean
 }
 
-/** Maximum number of changes written to all subscribers in one turn of the event loop. */
-const CHANGES_PER_TURN_MAX = 10_000
+/** Maximum number of changes written to all subscribers in one event loop tick. */
+const CHANGES_PER_TICK_MAX = 10_000
 /** Number of messages of a full list that one task writes. */
 const LIST_STEP = 1000
 const OUTDATED = -1
@@ -46,11 +46,11 @@ export class TopologyPublisher implements RegistrationListener {
   readonly #directories: HandlerDirectory[] = []
   readonly #audiences = new Map<string, Audience>()
   readonly #subscriptions = new Map<TopologySubscriber, Subscription>()
-  #changesInTurn = 0
+  #changesInTick = 0
 
   constructor(
     private readonly clock: Pick<Clock, 'defer'>,
-    private readonly slicer: TimeSlicer
+    private readonly scheduler: FairScheduler
   ) {}
 
   addDirectory(directory: HandlerDirectory): void {
@@ -88,7 +88,7 @@ export class TopologyPublisher implements RegistrationListener {
     const subscription = this.#subscriptions.get(subscriber)
     if (!subscription?.hasBackpressure) return
     subscription.hasBackpressure = false
-    this.slicer.run(subscriber.context, () => this.#catchUp(subscription))
+    this.scheduler.run(subscriber.context, () => this.#catchUp(subscription))
   }
 
   handlerAdded(registration: HandlerRegistration): void {
@@ -105,8 +105,8 @@ export class TopologyPublisher implements RegistrationListener {
     audience.version++
     let message: Buffer | undefined
     for (const subscription of audience.live) {
-      if (this.#changesInTurn++ === 0) this.clock.defer(() => this.#startTurn())
-      if (this.#changesInTurn > CHANGES_PER_TURN_MAX) {
+      if (this.#changesInTick++ === 0) this.clock.defer(() => this.#startTick())
+      if (this.#changesInTick > CHANGES_PER_TICK_MAX) {
         audience.live.delete(subscription)
         subscription.version = OUTDATED
         this.#catchUpLater(subscription)
@@ -120,8 +120,8 @@ export class TopologyPublisher implements RegistrationListener {
     }
   }
 
-  #startTurn(): void {
-    this.#changesInTurn = 0
+  #startTick(): void {
+    this.#changesInTick = 0
   }
 
   /** Sends the next part of a full list. The subscriber becomes live once it has received a list during which nothing changed. */
@@ -146,7 +146,7 @@ export class TopologyPublisher implements RegistrationListener {
   }
 
   #catchUpLater(subscription: Subscription): void {
-    this.slicer.enqueue(subscription.subscriber.context, () => this.#catchUp(subscription))
+    this.scheduler.enqueue(subscription.subscriber.context, () => this.#catchUp(subscription))
   }
 
   *#fullList(context: string): Iterator<Buffer> {

@@ -1,7 +1,7 @@
 import { groupBy } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { TimeSlicer } from '../flow/time-slicer.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { Platform } from '../platform/platform.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
@@ -42,7 +42,7 @@ export class EventProcessors {
   constructor(
     private readonly infos: ProcessorReports,
     private readonly platform: Pick<Platform, 'instruct'>,
-    private readonly slicer: TimeSlicer,
+    private readonly scheduler: FairScheduler,
     /** The event processors on other nodes, or undefined if this node has no peer transport. */
     private readonly others?: RemoteProcessors
   ) {}
@@ -55,7 +55,7 @@ export class EventProcessors {
   /** Like `list`, but also returns the names of the connected nodes that did not respond. */
   async gather(): Promise<{ statuses: ProcessorStatus[]; silent: readonly string[] }> {
     const { reports, silent } = (await this.others?.reports()) ?? { reports: [], silent: [] }
-    const statuses = await this.slicer.call(() =>
+    const statuses = await this.scheduler.call(() =>
       processorStatuses([...this.infos.all(), ...reports], silent)
     )
     return { statuses, silent }
@@ -146,11 +146,11 @@ export class EventProcessors {
   /** Like `balance`, based on a current status. */
   async rebalance(status: ProcessorStatus): Promise<void> {
     const { context } = status
-    for (const { segmentId, targetClientId } of await this.slicer.call(
+    for (const { segmentId, targetClientId } of await this.scheduler.call(
       () => planSegmentMoves(status),
       context
     ))
-      await this.slicer.call(() => this.#release(status, segmentId, targetClientId), context)
+      await this.scheduler.call(() => this.#release(status, segmentId, targetClientId), context)
   }
 
   async #instructAll(

@@ -2,7 +2,7 @@ import { type InstanceGroup, InstanceLoad, movingAverage } from './instance-load
 
 /** One in this many queries probes an instance that has been passed over for that long. Otherwise its recovery would go unnoticed. */
 const PROBE_EVERY = 20
-/** Two instances count as equal if their costs are within this factor. They then take turns. */
+/** Two instances count as equal if their costs are within this factor. They are then used alternately. */
 const SLACK_FACTOR = 1.25
 /** Latencies that differ by at most this much count as equal. */
 const SLACK_MS = 1

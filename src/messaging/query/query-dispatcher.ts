@@ -124,7 +124,7 @@ export class QueryDispatcher implements QueryOwner {
     { registration, hasFailed }: QueryTarget,
     durationMs: number
   ): void {
-    this.shared.stats.answered(this.context, durationMs)
+    this.shared.stats.responded(this.context, durationMs)
     const timer = this.shared.stats.timers.record(
       this.context,
       head.query,

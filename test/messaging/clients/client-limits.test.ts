@@ -98,7 +98,7 @@ t.test('a burst of topology changes is bounded per turn, and every subscriber co
   t.ok(subscribers.reduce((sum, { out }) => sum + out.written.length, 0) <= 10_020)
   subscribers[0]!.out.onWrite = () =>
     subscribers[0]!.out.written.length === 900 && stream.unsubscribe('command-0')
-  while (messaging.slicer.waiting > 0) await new Promise(setImmediate)
+  while (messaging.scheduler.waiting > 0) await new Promise(setImmediate)
   for (const { out } of subscribers) t.same(topologyOf(out), new Set(times(1499, at => `command-${at + 1}`)))
 })
 

@@ -67,7 +67,11 @@ export async function startServer(
     port: 0,
     host: '127.0.0.1',
     services: [
-      commandService(messaging.commands, { nodeName: messaging.node.name, log, slicer: messaging.slicer }),
+      commandService(messaging.commands, {
+        nodeName: messaging.node.name,
+        log,
+        scheduler: messaging.scheduler
+      }),
       platformService(messaging, log),
       processorAdminService(messaging),
       ...otherServices

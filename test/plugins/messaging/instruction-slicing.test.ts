@@ -1,7 +1,7 @@
 import t from 'tap'
 import { InstructionStream } from '../../../plugins/messaging/instruction-stream.js'
 import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
-import { TimeSlicer } from '../../../src/messaging/index.js'
+import { FairScheduler } from '../../../src/messaging/index.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { messageSchema, wrapMessage } from '../../../src/wire/index.js'
 
@@ -11,7 +11,7 @@ t.test(
   'costly instructions are spread over turns, in order per stream, and the contexts take turns',
   async t => {
     const clock = new ManualClock()
-    const slicer = new TimeSlicer(clock)
+    const scheduler = new FairScheduler(clock)
     const events: string[] = []
     const open = (context: string, name: string) => {
       const note = (what: string) => () => events.push(`${name} ${what}`)
@@ -23,7 +23,7 @@ t.test(
         nodeName: 'node',
         log: silentLogger,
         sender: 'handler',
-        slicer,
+        scheduler,
         isUrgent: field => field === FIELDS.response,
         process: field => {
           note(field === FIELDS.subscribe ? 'subscribed' : 'responded')()
@@ -39,7 +39,7 @@ t.test(
     for (const { send } of noisy.slice(0, 2)) send(FIELDS.response)
     noisy[2]!.stream.onCancel()
     const turns = [events.splice(0)]
-    while (slicer.waiting > 0) {
+    while (scheduler.waiting > 0) {
       await new Promise(setImmediate)
       turns.push(events.splice(0))
     }

@@ -14,10 +14,10 @@ import { queryService } from '../../../plugins/messaging/query-service.js'
 import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
   ClientRegistry,
+  FairScheduler,
   type QueryOptions,
   QueryRouter,
-  ShutdownGate,
-  TimeSlicer
+  ShutdownGate
 } from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
@@ -77,7 +77,7 @@ export class QueryTestServer {
         queryService(this.queries, {
           nodeName: 'node-1',
           log: silentLogger,
-          slicer: new TimeSlicer(systemClock)
+          scheduler: new FairScheduler(systemClock)
         })
       ],
       log: silentLogger,

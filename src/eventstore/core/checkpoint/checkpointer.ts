@@ -65,7 +65,7 @@ const ADVANCE_RUNS_MAX = 3
 /**
  * Writes the node's state to disk. A checkpoint first fsyncs the participants' files. It then writes one batch with all changes, the log
  * positions, and the link to the previous checkpoint. Only then may the log discard the entries up to those positions. Appends wait for
- * a checkpoint only if their context has too many changed keys in memory (see `ApplyPacer`).
+ * a checkpoint only if their context has too many changed keys in memory (see `ApplyThrottle`).
  */
 export class Checkpointer {
   readonly stats = { checkpoints: 0, failures: 0, lastDurationMs: 0 }

@@ -5,7 +5,7 @@ import { bucketRange } from './keys.js'
 
 const PAGE_KEYS_MAX = 1024
 const PAGE_BYTES_MAX = 4 * 1024 * 1024
-/** All contexts of a state store take turns, so that measuring holds only one of its iterators. */
+/** The contexts of a state store are measured one at a time, so that measuring holds only one of its iterators. */
 const mutexes = new WeakMap<KeyValueStore, Mutex>()
 
 /**

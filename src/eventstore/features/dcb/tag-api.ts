@@ -23,7 +23,7 @@ const LARGE_BYTES = 64 * 1024
 
 /** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
 export class TagApi {
-  /** A request of a few bytes can load and hash megabytes, so calls take turns. The limit on open calls bounds the queue. */
+  /** A request of a few bytes can load and hash megabytes, so calls run one at a time. The limit on open calls bounds the queue. */
   readonly #mutex = new Mutex()
 
   constructor(
@@ -115,7 +115,7 @@ export class TagApi {
   }
 
   async #storedEvent(token: number): Promise<Buffer> {
-    // Retention may have deleted the event while the call was waiting for its turn.
+    // Retention may have deleted the event while the call was waiting for the mutex.
     this.#requireEvent(token)
     const stored = await this.state.read(({ segments }) => readEventAt(segments, token))
     await this.#yieldIfLarge(stored.length)

@@ -92,7 +92,7 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   int(
     '.metrics-query-handler-selector.min-requests',
     20,
-    'Number of queries that the instances must have answered each, on average, before the `metrics` selector starts to prefer the fastest.',
+    'Number of queries that the instances must each have responded to, on average, before the `metrics` selector starts to prefer the fastest.',
     { min: 0 }
   ),
   duration(

@@ -11,7 +11,7 @@ export const UNCHECKPOINTED_BYTES_MAX = 64 * 1024 * 1024
  * Applies backpressure by the bytes that entries write. The size of the log is no measure of that: an entry of a few bytes may move a
  * snapshot, rewrite an event's tags or publish a scheduled event, each of which can have megabytes.
  */
-export class ApplyPacer {
+export class ApplyThrottle {
   #eventBytes = 0
   #nextPauseBytes = BYTES_PER_PAUSE
 

@@ -1,19 +1,19 @@
 import type { Clock } from '../../kernel/index.js'
 
-/** No further task starts in a turn of the event loop once the tasks of that turn have taken this long. */
+/** No further task starts in an event loop tick once the tasks of that tick have taken this long. */
 const SLICE_MS = 10
 /** The lane of the tasks that serve all contexts. No context has this name. */
 const SHARED_LANE = ''
 
 /**
- * Spreads work that clients can trigger in bulk, such as registrations and lists, over turns of the event loop. A task runs at once while
- * the turn has time left. Otherwise it waits, and the contexts take turns. Each open call has at most a few waiting tasks.
+ * Spreads work that clients can trigger in bulk, such as registrations and lists, over event loop ticks. A task runs at once while
+ * the tick has time left. Otherwise it waits, and the contexts are served round-robin. Each open call has at most a few waiting tasks.
  */
-export class TimeSlicer {
+export class FairScheduler {
   /** The waiting tasks by context, with the next context first. */
   readonly #lanes = new Map<string, Set<() => void>>()
   #spentMs = 0
-  #isTurnScheduled = false
+  #isTickScheduled = false
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs' | 'defer'>) {}
 
@@ -23,7 +23,7 @@ export class TimeSlicer {
     return waiting
   }
 
-  /** Runs `task` now or in a later turn. The task must not throw. */
+  /** Runs `task` now or in a later tick. The task must not throw. */
   run(context: string, task: () => void): void {
     if (this.#lanes.size === 0 && this.#spentMs < SLICE_MS) this.#execute(task)
     else this.enqueue(context, task)
@@ -35,7 +35,7 @@ export class TimeSlicer {
       context,
       (this.#lanes.get(context) ?? new Set<() => void>()).add(() => task())
     )
-    this.#scheduleTurn()
+    this.#scheduleTick()
   }
 
   /** Like `run`, for a task that has a result or may throw. */
@@ -52,20 +52,20 @@ export class TimeSlicer {
   }
 
   #execute(task: () => void): void {
-    this.#scheduleTurn()
+    this.#scheduleTick()
     const startMs = this.clock.monotonicMs()
     task()
     this.#spentMs += this.clock.monotonicMs() - startMs
   }
 
-  #scheduleTurn(): void {
-    if (this.#isTurnScheduled) return
-    this.#isTurnScheduled = true
-    this.clock.defer(() => this.#startTurn())
+  #scheduleTick(): void {
+    if (this.#isTickScheduled) return
+    this.#isTickScheduled = true
+    this.clock.defer(() => this.#startTick())
   }
 
-  #startTurn(): void {
-    this.#isTurnScheduled = false
+  #startTick(): void {
+    this.#isTickScheduled = false
     this.#spentMs = 0
     // A lane that is set again moves to the end, where this loop visits it again.
     for (const [context, lane] of this.#lanes) {
