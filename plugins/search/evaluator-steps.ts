@@ -17,6 +17,13 @@ export interface PackedEvents {
   readonly tags?: readonly (readonly string[] | undefined)[] | undefined
 }
 
+/** Estimates the memory that a batch takes on its way to an evaluator: the events, their concatenation, and the IPC message. */
+export function transitBytes({ bytes, tags = [] }: PackedEvents): number {
+  let tagsLength = 0
+  for (const ofEvent of tags) for (const tag of ofEvent ?? []) tagsLength += tag.length
+  return 3 * (bytes.length + tagsLength)
+}
+
 /** The operations that the node can request from an evaluator, one at a time. */
 export interface EvaluatorApi {
   /** Starts a new search, discarding the previous one. */

@@ -1,11 +1,9 @@
 import { EventSelector, type EventStore, EventStoreToken } from '../../src/eventstore/index.js'
-import { Clock, definePlugin, MetricsSource, type Settings } from '../../src/kernel/index.js'
-import { QueryEventsRequest } from '../../src/wire/generated/event.js'
+import { Admission, Clock, definePlugin, MetricsSource, type Settings } from '../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
-import { decodeMessage } from '../../src/wire/index.js'
 import { MemoryMonitor, MemoryMonitorToken } from './memory-monitor.js'
 import { PooledEventSelector, PooledEventSelectorToken } from './pooled-event-selector.js'
-import { SearchCall } from './search-call.js'
+import { decodeSearchRequest, SearchCall } from './search-call.js'
 import { type SearchLimits, SearchManager, SearchManagerToken } from './search-manager.js'
 
 /** Provides event and snapshot search (EventStore.QueryEvents), and evaluates the filters of persistent streams. */
@@ -14,13 +12,19 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   provides: [MemoryMonitorToken, SearchManagerToken, PooledEventSelectorToken],
-  requires: [EventStoreToken, Clock],
+  requires: [EventStoreToken, Clock, Admission],
   extends: [GrpcService, MetricsSource, EventSelector],
   register: ({ services, settings }) => {
     services.bind(MemoryMonitorToken, () => new MemoryMonitor(limitsOf(settings).rssBytesMax))
     services.bind(
       SearchManagerToken,
-      bound => new SearchManager(limitsOf(settings), bound.get(Clock), bound.get(MemoryMonitorToken))
+      bound =>
+        new SearchManager(
+          limitsOf(settings),
+          bound.get(Clock),
+          bound.get(Admission),
+          bound.get(MemoryMonitorToken)
+        )
     )
     services.add(GrpcService, bound =>
       searchService(bound.get(EventStoreToken), bound.get(SearchManagerToken))
@@ -53,8 +57,8 @@ function searchService(eventStore: EventStore, searches: SearchManager): GrpcSer
         // A search completes after its last row unless it is live, and the protocol completes any search at its time limit.
         mayComplete: true,
         place: 'store',
-        placeOf: first => (decodeMessage(QueryEventsRequest, first).forceReadFromLeader ? 'leader' : 'store'),
-        contextOf: first => decodeMessage(QueryEventsRequest, first).contextName,
+        placeOf: first => (decodeSearchRequest(first).forceReadFromLeader ? 'leader' : 'store'),
+        contextOf: first => decodeSearchRequest(first).contextName,
         open: call => new SearchCall(call, eventStore.get(call.context), searches)
       }
     ],

@@ -5,13 +5,15 @@ import {
   gauge,
   type Measurement,
   type MetricsSource,
-  token
+  token,
+  unlimitedReservation
 } from '../../src/kernel/index.js'
 import type { Selection } from '../../src/search/index.js'
 import type { EventRun } from '../../src/storage/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { admit, ServerError } from '../../src/wire/index.js'
 import type { EvaluatorLimits } from './evaluator.js'
 import { EvaluatorPool } from './evaluator-pool.js'
+import { transitBytes } from './evaluator-steps.js'
 import { MemoryMonitor } from './memory-monitor.js'
 import { type CostClass, type Slot, StepScheduler } from './step-scheduler.js'
 
@@ -30,7 +32,8 @@ const FIRST_ATTEMPT: Attempt = { costClass: 'short', needsNewProcess: false }
 /** The CPU time after which a step leaves its class. An evaluator ends a batch much earlier, unless a single event is expensive. */
 const SHORT_MS_MAX = 100
 const MEDIUM_MS_MAX = 1000
-const CHECKS_MAX = 1000
+/** Estimated memory of a pending validation and its call, apart from the text of the selection. */
+const CHECK_BYTES = 16 * 1024
 const NO_EVENTS: EventRun = { firstToken: 0, events: [] }
 const PREEMPTED = new ServerError('AXONIQ-0001', 'The evaluation was preempted')
 
@@ -44,8 +47,6 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
   /** The token range of a batch that exceeded a limit. Its events are evaluated one at a time to isolate the cause. */
   readonly #suspects = new WeakMap<Selection, { readonly from: number; readonly to: number }>()
   readonly #counts = { undecided: 0, preempted: 0 }
-  /** The number of pending validations, by context. */
-  readonly #checks = new Map<string, number>()
 
   constructor(
     limits: SelectorLimits,
@@ -56,22 +57,16 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
     this.#pool = new EvaluatorPool(limits.evaluatorsMax, limits, clock)
   }
 
-  /** Pending validations need their own limit, because clients can create any number of streams. */
-  async check(request: SelectionRequest): Promise<void> {
-    const { context } = request
-    const pending = this.#checks.get(context) ?? 0
-    if (pending >= CHECKS_MAX)
-      throw new ServerError(
-        'AXONIQ-1900',
-        `${CHECKS_MAX} new persistent streams of context ${context} are already waiting for filter validation. Try again later`
-      )
-    this.#checks.set(context, pending + 1)
+  /** A pending validation outlives a cancelled call, so it has a reservation of its own. */
+  async check(request: Omit<SelectionRequest, 'signal'>): Promise<void> {
+    const memory = request.memory?.fork() ?? unlimitedReservation()
+    const evicted = new AbortController()
+    memory.onEvict(reason => evicted.abort(new ServerError('AXONIQ-1900', reason)))
     try {
-      await this.select(request, async () => NO_EVENTS)
+      admit(memory, CHECK_BYTES + 2 * JSON.stringify(request.selection).length)
+      await this.select({ ...request, signal: evicted.signal }, async () => NO_EVENTS)
     } finally {
-      const remaining = this.#checks.get(context)! - 1
-      if (remaining === 0) this.#checks.delete(context)
-      else this.#checks.set(context, remaining)
+      memory.close()
     }
   }
 
@@ -144,6 +139,8 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
     const evaluator = this.#pool.take(request, { mustBeNew: attempt.needsNewProcess })
     const isProcessNew = evaluator.isUnused
     this.memory.add(evaluator, request.context)
+    const memory = request.memory?.fork()
+    memory?.charge(transitBytes(input))
     let neededClass: CostClass = slot.costClass === 'long' ? 'long' : 'medium'
     try {
       const results = await evaluator.run('select', input, cpuMs => {
@@ -170,6 +167,7 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
       this.#counts.undecided++
       return { run, results: ['undecided'] }
     } finally {
+      memory?.close()
       this.memory.remove(evaluator)
       this.#pool.put(evaluator, request)
     }

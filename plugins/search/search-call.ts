@@ -1,20 +1,25 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
-import type { Timer } from '../../src/kernel/index.js'
+import type { Owner, Timer } from '../../src/kernel/index.js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import { type StreamCall, type StreamListener, streamClosedError } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
+import { admit, encodeMessage, overloadError, requestDecoder, ServerError } from '../../src/wire/index.js'
 import type { Evaluator } from './evaluator.js'
-import type { EvaluatorBacklog } from './evaluator-steps.js'
+import { type EvaluatorBacklog, transitBytes } from './evaluator-steps.js'
 import type { SearchManager } from './search-manager.js'
 import { type EventBatch, eventSource, type SearchSource, snapshotSource } from './sources.js'
+
+export const decodeSearchRequest = requestDecoder('event.QueryEventsRequest', QueryEventsRequest)
 
 const FLUSH_INTERVAL_MS = 100
 /** Maximum flush interval. The interval doubles after each large flush, because most rows are soon superseded during catch-up. */
 const FLUSH_INTERVAL_MS_MAX = 3200
 /** Number of rows taken from the evaluator per step. It is small, so that other calls can run between steps. */
 const ROWS_PER_STEP = 8
+/** Backpressure starts at this much buffered text, so that a slow client does not drive the process to its memory limit. */
 const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
-/** A search pauses while too many rows are buffered. It fails if the client then reads no rows for this long. */
+/** Estimated memory of a buffered row, apart from its text. */
+const ROW_BYTES = 256
+/** A search pauses while its buffer is full or its client has no memory left. It fails if the client then reads no rows for this long. */
 const FULL_MS_MAX = 3000
 
 /** Serves one EventStore.QueryEvents call: feeds events to an evaluator, and sends the resulting rows as the client's permits allow. */
@@ -35,13 +40,8 @@ export class SearchCall implements StreamListener {
     private readonly searches: SearchManager
   ) {}
 
-  get context(): string {
-    return this.store.name
-  }
-
-  get caller(): string | undefined {
-    const { rights } = this.call
-    return rights.isIdentified ? rights.identity.id : undefined
+  get owner(): Owner {
+    return this.call.memory.owner
   }
 
   get waitingRows(): number {
@@ -49,11 +49,12 @@ export class SearchCall implements StreamListener {
   }
 
   onMessage(message: Buffer): void {
-    const request = decodeMessage(QueryEventsRequest, message)
+    const request = decodeSearchRequest(message)
     this.#permits += Math.max(0, request.numberOfPermits)
     this.#wake()
     if (this.#admitted !== undefined) return
     const { searches } = this
+    admit(this.call.memory, 2 * request.query.length)
     this.#admitted = searches.admit(this)
     this.#deadline = searches.clock.after(searches.limits.timeoutMs, () => this.#complete())
     this.#run(request).then(
@@ -139,29 +140,47 @@ export class SearchCall implements StreamListener {
 
   async #add({ firstToken, events, tags }: EventBatch): Promise<void> {
     const { clock, counts, limits } = this.searches
-    const bytes = Buffer.concat(events)
+    const { memory } = this.call
     counts.events += events.length
-    this.#backlog = await this.#evaluator.run('add', {
+    const batch = {
       firstToken,
-      bytes,
+      bytes: Buffer.concat(events),
       tags,
       lengths: events.map(({ length }) => length)
-    })
+    }
+    const batchBytes = transitBytes(batch)
+    memory.charge(batchBytes)
+    const backlog = await this.#evaluator.run('add', batch).finally(() => memory.release(batchBytes))
+    this.#setBacklog(backlog)
     if (clock.monotonicMs() - this.#flushedAtMs >= this.#flushIntervalMs) {
       if (this.waitingRows > ROWS_PER_STEP)
         this.#flushIntervalMs = Math.min(2 * this.#flushIntervalMs, FLUSH_INTERVAL_MS_MAX)
       await this.#flush()
     }
-    while (this.waitingRows > limits.waitingRowsMax || this.#backlog.textLength > WAITING_TEXT_LENGTH_MAX) {
+    while (this.#isBufferFull || (this.waitingRows > 0 && !memory.fits(0))) {
       const endMs = clock.monotonicMs() + FULL_MS_MAX
       while (!this.#canSend && clock.monotonicMs() < endMs) await this.#wait()
-      if (!this.#canSend)
+      if (this.#canSend) await this.#flush()
+      else if (this.#isBufferFull)
         throw new ServerError(
-          'AXONIQ-2002',
-          `${this.waitingRows} rows are buffered and the client is not reading them (myelin.search.waiting-rows-max). Read faster, or lower the query's limit`
+          'AXONIQ-1900',
+          `${this.waitingRows} rows are buffered and the client is not reading them. The limit is ${limits.waitingRowsMax} rows (myelin.search.waiting-rows-max) or 16 MB. Read faster, or lower the query's limit`
         )
-      await this.#flush()
+      else if (!memory.fits(0)) throw overloadError(memory)
     }
+  }
+
+  /** The rows are in the evaluator's process, but they are held for the client like any other response. */
+  #setBacklog(backlog: EvaluatorBacklog): void {
+    const bytesOf = ({ rows, textLength }: EvaluatorBacklog) => ROW_BYTES * rows + textLength
+    this.call.memory.release(bytesOf(this.#backlog))
+    this.call.memory.charge(bytesOf(backlog))
+    this.#backlog = backlog
+  }
+
+  get #isBufferFull(): boolean {
+    const { rows, textLength } = this.#backlog
+    return rows > this.searches.limits.waitingRowsMax || textLength > WAITING_TEXT_LENGTH_MAX
   }
 
   get #canSend(): boolean {
@@ -179,7 +198,7 @@ export class SearchCall implements StreamListener {
         'take',
         Math.min(this.#permits, ROWS_PER_STEP)
       )
-      this.#backlog = backlog
+      this.#setBacklog(backlog)
       this.#permits -= messages.length
       counts.rows += messages.length
       for (const message of messages) {

@@ -1,14 +1,18 @@
 import {
+  AdmissionControl,
   type Clock,
   counter,
   gauge,
   type Measurement,
   type MetricsSource,
+  type Owner,
+  type Reservation,
+  type SharedResource,
   type Timer,
   token
 } from '../../src/kernel/index.js'
 import type { SearchOptions } from '../../src/search/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { admit, ServerError } from '../../src/wire/index.js'
 import { Evaluator, type EvaluatorLimits } from './evaluator.js'
 import { MemoryMonitor } from './memory-monitor.js'
 
@@ -26,75 +30,73 @@ export interface SearchLimits
 }
 
 interface RunningSearch {
-  readonly context: string
-  /** The caller's identity id. Undefined if access control is disabled, because callers cannot be distinguished then. */
-  readonly caller?: string | undefined
+  readonly owner: Owner
   readonly waitingRows: number
   end(): void
 }
 
-type SearchOwner = Pick<RunningSearch, 'context' | 'caller'>
-
+/** Together with the memory monitor, this bounds the memory of one context's processes. */
+const CONTEXT_PERCENT_MAX = 50
 /** Users tend to run several searches in a row, so one idle evaluator is retained for this long. */
 const SPARE_MS = 60_000
 /** Each spawn blocks the event loop for milliseconds. These limits stop clients from cancelling and restarting searches in a loop. */
 const RESTARTS_PER_SECOND_MAX = { caller: 10, context: 15, node: 40 }
 
-/** Manages a node's searches: enforces the concurrency limits, assigns evaluators, and collects metrics. */
+/** Manages a node's searches: takes their slots, assigns evaluators, and collects metrics. */
 export class SearchManager implements MetricsSource {
   readonly counts = { started: 0, refused: 0, failed: 0, events: 0, rows: 0, largestRowBytes: 0 }
-  readonly #running = new Map<RunningSearch, Evaluator>()
+  readonly #running = new Map<RunningSearch, { readonly evaluator: Evaluator; readonly slot: Reservation }>()
+  readonly #slots: SharedResource
   #spare: { readonly evaluator: Evaluator; readonly timer: Timer } | undefined
   #isStopped = false
   /** The searches that started a process in this second. */
-  #starts = { second: 0, owners: [] as SearchOwner[] }
+  #starts = { second: 0, owners: [] as Owner[] }
 
   constructor(
     readonly limits: SearchLimits,
     readonly clock: Clock,
+    admission = new AdmissionControl(),
     private readonly memory = new MemoryMonitor(limits.rssBytesMax)
-  ) {}
+  ) {
+    this.#slots = admission.slots({
+      name: 'searches',
+      max: limits.concurrentMax,
+      property: 'myelin.search.concurrent-max',
+      contextPercentMax: CONTEXT_PERCENT_MAX,
+      callerLimit: { max: limits.concurrentPerCallerMax, property: 'myelin.search.concurrent-per-caller-max' }
+    })
+  }
 
-  /**
-   * Admits a search and returns its evaluator. Throws AXONIQ-1900 if a limit is reached, and AXONIQ-1500 during shutdown. A context
-   * gets at most half of the slots, and the last quarter is kept for contexts that have none.
-   */
+  /** Admits a search and returns its evaluator. Throws AXONIQ-1900 if a limit is reached, and AXONIQ-1500 during shutdown. */
   admit(search: RunningSearch): Evaluator {
-    const { concurrentMax, concurrentPerCallerMax } = this.limits
     if (this.#isStopped)
       throw new ServerError('AXONIQ-1500', 'This node is shutting down. Run the search on another node')
-    if (this.#running.size >= concurrentMax)
-      throw this.#reject(
-        `This node runs at most ${concurrentMax} concurrent searches. Try again later, or increase myelin.search.concurrent-max`
-      )
-    const ofContext = [...this.#running.keys()].filter(({ context }) => context === search.context)
-    const free = concurrentMax - this.#running.size
-    if (ofContext.length >= concurrentMax / 2 || (ofContext.length > 0 && free <= concurrentMax / 4))
-      throw this.#reject(
-        `Context ${search.context} already runs ${ofContext.length} searches, which is its share of the ${concurrentMax} that this node allows. Try again later, or increase myelin.search.concurrent-max`
-      )
-    const ofCaller = [...this.#running.keys()].filter(({ caller }) => caller === search.caller)
-    if (search.caller !== undefined && ofCaller.length >= concurrentPerCallerMax)
-      throw this.#reject(
-        `This node runs at most ${concurrentPerCallerMax} concurrent searches per caller. Close one of your searches, or increase myelin.search.concurrent-per-caller-max`
-      )
-    const spare = this.#takeSpare()
-    if (spare?.isReusable === false) spare.kill()
-    const evaluator = spare?.isReusable ? spare : this.#startEvaluator(search)
-    this.memory.add(evaluator, search.context)
-    this.#running.set(search, evaluator)
-    this.counts.started++
-    return evaluator
+    const slot = this.#slots.reserve(search.owner)
+    try {
+      admit(slot, 1)
+      const evaluator = this.#takeEvaluator(search.owner)
+      this.memory.add(evaluator, search.owner.context)
+      this.#running.set(search, { evaluator, slot })
+      this.counts.started++
+      return evaluator
+    } catch (error) {
+      slot.close()
+      this.counts.refused++
+      throw error
+    }
   }
 
   /** Releases a search's evaluator. The evaluator is either retained as the idle spare or killed. */
   release(search: RunningSearch): void {
-    const evaluator = this.#running.get(search)
+    const running = this.#running.get(search)
+    if (running === undefined) return
+    const { evaluator, slot } = running
     this.#running.delete(search)
-    if (evaluator !== undefined) this.memory.remove(evaluator)
-    if (evaluator?.isReusable && this.#spare === undefined)
+    slot.close()
+    this.memory.remove(evaluator)
+    if (evaluator.isReusable && this.#spare === undefined)
       this.#spare = { evaluator, timer: this.clock.after(SPARE_MS, () => this.#takeSpare()?.kill()) }
-    else evaluator?.kill()
+    else evaluator.kill()
   }
 
   stop(): void {
@@ -126,28 +128,32 @@ export class SearchManager implements MetricsSource {
     )
   }
 
-  #startEvaluator({ context, caller }: SearchOwner): Evaluator {
+  #takeEvaluator(owner: Owner): Evaluator {
+    const spare = this.#takeSpare()
+    if (spare?.isReusable) return spare
+    spare?.kill()
+    return this.#startEvaluator(owner)
+  }
+
+  #startEvaluator(owner: Owner): Evaluator {
+    const { context, caller } = owner
     const second = Math.floor(this.clock.monotonicMs() / 1000)
     if (second !== this.#starts.second) this.#starts = { second, owners: [] }
     const scopes = [
-      ['caller', (other: SearchOwner) => other.context === context && other.caller === caller],
-      ['context', (other: SearchOwner) => other.context === context],
+      ['caller', (other: Owner) => other.context === context && other.caller === caller],
+      ['context', (other: Owner) => other.context === context],
       ['node', () => true]
     ] as const
     for (const [scope, isInScope] of scopes) {
-      const running = [...this.#running.keys()].filter(isInScope).length
+      const running = [...this.#running.keys()].filter(search => isInScope(search.owner)).length
       if (this.#starts.owners.filter(isInScope).length - running >= RESTARTS_PER_SECOND_MAX[scope])
-        throw this.#reject(
+        throw new ServerError(
+          'AXONIQ-1900',
           `This ${scope} has reached its rate limit of ${RESTARTS_PER_SECOND_MAX[scope]} new search processes per second. Try again in a second`
         )
     }
-    this.#starts.owners.push({ context, caller })
+    this.#starts.owners.push(owner)
     return new Evaluator(this.limits, this.clock)
-  }
-
-  #reject(message: string): ServerError {
-    this.counts.refused++
-    return new ServerError('AXONIQ-1900', message)
   }
 
   #takeSpare(): Evaluator | undefined {

@@ -36,7 +36,7 @@ const USAGE_HALF_LIFE_MS = 10_000
  *   only for steps of its own or a cheaper class, or for a costly step of its own context.
  * * The next slot goes to the context that has recently used the least time, and within it to such a caller.
  *
- * The queues are unbounded. Each stream has at most one step in them, and the caller bounds other steps.
+ * The queues are unbounded. Each stream has at most one step in them, and validations are charged to their caller's memory.
  */
 export class StepScheduler {
   readonly #running = new Set<RunningStep>()

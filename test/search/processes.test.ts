@@ -6,10 +6,17 @@ import { Evaluator } from '../../plugins/search/evaluator.js'
 import { MemoryMonitor } from '../../plugins/search/memory-monitor.js'
 import { PooledEventSelector } from '../../plugins/search/pooled-event-selector.js'
 import { type SearchLimits, SearchManager } from '../../plugins/search/search-manager.js'
-import { ManualClock, systemClock } from '../../src/kernel/index.js'
+import { AdmissionControl, ManualClock, systemClock } from '../../src/kernel/index.js'
 import { testEvent } from '../support/event-client.js'
 
 const LIMITS = { concurrentMax: 2, rssBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
+
+let clients = 0
+/** Creates a search on a connection of its own. Without a caller, it stands for a node without access control. */
+function searchOf(context: string, caller?: string) {
+  const client = `client ${clients++}`
+  return { owner: { context, caller: caller ?? client, client }, waitingRows: 0, end() {} }
+}
 
 t.test('does not signal a process that failed to spawn, because the signal would reach the node', async t => {
   const signals = t.capture(ChildProcess.prototype, 'kill')
@@ -24,7 +31,7 @@ t.test('limits process spawns per second when a client repeatedly cancels and re
   const clock = new ManualClock()
   const searches = new SearchManager(LIMITS, clock)
   const beginAndCancel = () => {
-    const search = { context: 'a', waitingRows: 0, end() {} }
+    const search = searchOf('a', 'ann')
     searches
       .admit(search)
       .run('take', 1)
@@ -46,15 +53,60 @@ t.test('one caller cannot take all search slots, unless callers cannot be distin
     new ManualClock()
   )
   const begin = (caller?: string) => {
-    const search = { context: 'a', caller, waitingRows: 0, end() {} }
+    const search = searchOf('a', caller)
     searches.admit(search)
     return search
   }
   const first = begin('ann')
   t.throws(() => begin('ann'), { code: 'AXONIQ-1900', message: /concurrent-per-caller-max/ })
+  t.throws(() => searches.admit(searchOf('b', 'ann')), { message: /concurrent-per-caller-max/ })
   searches.release(first)
   for (const caller of ['ann', 'bob', undefined, undefined]) begin(caller)
-  t.has(searches.counts, { started: 5, refused: 1 })
+  t.has(searches.counts, { started: 5, refused: 2 })
+})
+
+t.test('search slots are a shared resource, with its metrics and messages', async t => {
+  t.intercept(process, 'execPath', { value: '/nowhere' })
+  const admission = new AdmissionControl()
+  const searches = new SearchManager(LIMITS, new ManualClock(), admission)
+  const metric = (name: string) =>
+    [...admission.measurements()].find(
+      m => m.name === `myelin.admission.${name}` && m.tags?.resource === 'searches' && m.tags.context === 'a'
+    )?.value ?? 0
+  const search = searchOf('a')
+  searches.admit(search)
+  t.throws(() => searches.admit(searchOf('a')), {
+    code: 'AXONIQ-1900',
+    message: /^Context a .* searches .*myelin.search.concurrent-max.* 50% of what others leave free\./
+  })
+  t.same([metric('used'), metric('refused')], [1, 1])
+  searches.release(search)
+  t.equal(metric('used'), 0)
+  const disabled = new SearchManager({ ...LIMITS, concurrentMax: 0 }, new ManualClock())
+  t.throws(() => disabled.admit(search), { code: 'AXONIQ-1900', message: /concurrent-max/ })
+})
+
+t.test('filters that wait for validation are charged to their caller, and can be evicted', async t => {
+  const { memory } = new AdmissionControl({ memoryBytesMax: 2 ** 20 })
+  // Without evaluators, every validation waits.
+  const selector = new PooledEventSelector({ ...LIMITS, evaluatorsMax: 0 }, new ManualClock())
+  const errors: unknown[] = []
+  const validate = (context: string) => {
+    const call = memory.reserve(searchOf(context, 'ann').owner)
+    const selection = { filter: ' '.repeat(30_000), paths: [] }
+    selector.check({ selection, context, caller: 'ann', memory: call }).catch(error => errors.push(error))
+    call.close()
+  }
+  for (const context of [...'aaaaaaaaaab']) validate(context)
+  await new Promise(setImmediate)
+  t.equal(errors.length, 2, 'the other context is not refused')
+  t.match(errors[0], { code: 'AXONIQ-1900', message: /myelin.admission.memory-max/ })
+  const flood = memory.reserve(searchOf('c').owner)
+  flood.charge(2 ** 21)
+  await new Promise(setImmediate)
+  flood.close()
+  t.equal(memory.used, 0)
+  t.match(errors.at(-1), { code: 'AXONIQ-1900', message: /has ended this call/ })
 })
 
 t.test('neither one context nor two can take all search slots or process starts', async t => {
@@ -62,7 +114,7 @@ t.test('neither one context nor two can take all search slots or process starts'
   const searches = new SearchManager({ ...LIMITS, concurrentMax: 8 }, new ManualClock())
   const admitted = (context: string, { caller = '', cancels = false } = {}) => {
     for (let count = 0; ; count++) {
-      const search = { context, caller: caller || undefined, waitingRows: 0, end() {} }
+      const search = searchOf(context, caller || undefined)
       try {
         const evaluator = searches.admit(search)
         if (!cancels) continue
@@ -105,7 +157,7 @@ t.test('when processes are too large together, the largest one of the largest co
 t.test('reuses an evaluator for the next search, and stops it after one idle minute', async t => {
   const clock = new ManualClock()
   const searches = new SearchManager(LIMITS, clock)
-  const search = { context: 'a', waitingRows: 0, end() {} }
+  const search = searchOf('a')
   const evaluator = searches.admit(search)
   searches.release(search)
   t.equal(searches.admit(search), evaluator)
@@ -171,5 +223,5 @@ t.test(
 t.test('no search starts after shutdown', async t => {
   const searches = new SearchManager(LIMITS, new ManualClock())
   searches.stop()
-  t.throws(() => searches.admit({ context: 'a', waitingRows: 0, end() {} }), { code: 'AXONIQ-1500' })
+  t.throws(() => searches.admit(searchOf('a')), { code: 'AXONIQ-1500' })
 })

@@ -210,7 +210,7 @@ t.test('a search that exceeds a resource limit fails without affecting others', 
   const unread = new SearchClient(client, { numberOfPermits: 0 })
   const doubled = `token = 0 | select("ab" as s)${' | select(upper(s + s) as s)'.repeat(27)}`
   t.match(await search(doubled), /AXONIQ-2002.*memory-max/)
-  t.match(await unread.ended, /AXONIQ-2002.*waiting-rows-max/)
+  t.match(await unread.ended, /AXONIQ-1900.*waiting-rows-max/)
   t.match(await search('limit(1)'), /event:done/)
 })
 
@@ -294,7 +294,7 @@ t.test(
     const query = `token < 20 | select("ab" as s)${' | select(s + s as s)'.repeat(19)}`
     t.match(
       await new SearchClient(client, { query, numberOfPermits: 0 }).ended,
-      /AXONIQ-2002.* (1[7-9]|20) rows are buffered/
+      /AXONIQ-1900.* (1[7-9]|20) rows are buffered/
     )
     await allEnded()
   }

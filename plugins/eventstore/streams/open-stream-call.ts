@@ -59,12 +59,12 @@ export class OpenStreamCall implements StreamListener {
 
   async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
     const streams = this.store.feature(streamFeature)
-    const caller = this.call.rights.identity.id
+    const client = { caller: this.call.rights.identity.id, memory: this.call.memory }
     if (initializationProperties === undefined) await streams.ready()
-    else await streams.create(streamId, initializationProperties, caller)
+    else await streams.create(streamId, initializationProperties, client)
     if (this.#isClosed) return
     this.#consumer = streams.deliveries.join(streamId, clientId, {
-      caller,
+      ...client,
       send: signal => this.call.write(signal),
       hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
       batchSent: () => this.#memory.batchSent(),

@@ -65,7 +65,7 @@ export function streamService(
         open: call => new OpenStreamCall(call, eventStore.get(call.context))
       },
       leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) =>
-        create(streamsOf(call), request, call.rights.identity.id)
+        create(streamsOf(call), request, call)
       ),
       change('UpdateStream', decodeUpdateStreamRequest, (streams, { streamId, streamName, segments }) =>
         streams.update(streamId, { name: streamName, segments })
@@ -93,14 +93,17 @@ export function streamService(
   }
 }
 
-async function create(streams: StreamApi, request: Buffer, caller: string): Promise<Buffer> {
+async function create(streams: StreamApi, request: Buffer, { rights, memory }: ServerCall): Promise<Buffer> {
   const { streamId, initializationProperties } = decodeCreateStreamRequest(request)
   if (initializationProperties === undefined)
     throw new ServerError(
       'AXONIQ-2311',
       'A new persistent stream requires initialization properties, including at least the number of segments'
     )
-  const isCreated = await streams.create(streamId, initializationProperties, caller)
+  const isCreated = await streams.create(streamId, initializationProperties, {
+    caller: rights.identity.id,
+    memory
+  })
   return encodeMessage(CreateStreamResponse, {
     result: isCreated ? CreateResult.created : CreateResult.already_exists
   })

@@ -54,7 +54,7 @@ export class AdmissionControl implements MetricsSource, HealthCheck {
   }
 
   /** Creates a resource that is counted in slots, such as processes or connections. It replaces any earlier one of the same name. */
-  slots(options: Pick<ResourceOptions, 'name' | 'max' | 'property'>): SharedResource {
+  slots(options: Omit<ResourceOptions, 'unit' | 'sharePercent'>): SharedResource {
     return this.#add({ ...options, unit: 'slots' })
   }
 

@@ -14,6 +14,10 @@ export interface ResourceOptions {
   readonly unit: 'bytes' | 'slots'
   /** For each level, the percentage that one account may use of what everyone else on the node leaves free. */
   readonly sharePercent: Readonly<Record<keyof Owner, number>>
+  /** Caps the percentage of a context, for a resource that is too scarce for the configured one. */
+  readonly contextPercentMax?: number
+  /** A fixed limit for each application or user, across all contexts. It does not apply without access control. */
+  readonly callerLimit?: { readonly max: number; readonly property: string }
 }
 
 const UNAUTHENTICATED_SHARE = 1 / 32
@@ -43,7 +47,23 @@ export class SharingPolicy {
     if (level === 'node') return 1
     return level === 'context' && name === UNAUTHENTICATED
       ? UNAUTHENTICATED_SHARE
-      : this.options.sharePercent[level] / 100
+      : this.percentOf(level) / 100
+  }
+
+  percentOf(level: keyof Owner): number {
+    const { sharePercent, contextPercentMax = 100 } = this.options
+    return level === 'context' ? Math.min(sharePercent.context, contextPercentMax) : sharePercent[level]
+  }
+
+  /** Returns whether `amount` more would take the caller of `client` above `callerLimit`. */
+  exceedsCallerLimit(client: Account, node: Account, amount: number): boolean {
+    const { callerLimit } = this.options
+    if (callerLimit === undefined) return false
+    const { name } = client.parent!
+    if (name === client.name) return false
+    let needed = amount
+    for (const context of node.children.values()) needed += context.children.get(name)?.used ?? 0
+    return needed > callerLimit.max
   }
 
   /** Returns the usage above which an account is evicted from. Only unconditional charges and guarantees can take it that high. */
@@ -51,8 +71,9 @@ export class SharingPolicy {
     return this.reserve === 0 ? Number.POSITIVE_INFINITY : share * this.options.max + 2 * this.reserve
   }
 
-  /** Returns the current limit of an account. It is at least 1, so that the last free slot can be used. */
+  /** Returns the current limit of an account. Below the node, it is at least 1, so that the last free slot can be used. */
   limitOf(account: Account, node: Account): number {
+    if (account === node) return this.options.max
     return Math.max(1, Math.floor(account.share * (this.options.max - node.used + account.used)))
   }
 
@@ -69,6 +90,6 @@ export class SharingPolicy {
       const needed = account.used + amount + (isLoan ? account.borrowed : 0)
       if (needed > this.limitOf(account, node) + reserve) exceeded = account
     }
-    return exceeded
+    return exceeded ?? (this.exceedsCallerLimit(client, node, amount) ? client.parent : undefined)
   }
 }

@@ -70,7 +70,9 @@ export class SharedResource implements Ledger, Lender {
 
   refuse(client: Account, amount: number, isLoan = false): string {
     const exceeded = this.#policy.findExceeded(client, this.node, amount, isLoan) ?? client
-    const reason = `${this.#describe(exceeded)} Retry later, or reduce the amount of concurrent work.`
+    const isCallerLimit =
+      exceeded.level === 'caller' && this.#policy.exceedsCallerLimit(client, this.node, amount)
+    const reason = `${isCallerLimit ? this.#describeCallerLimit(exceeded) : this.#describe(exceeded)} Retry later, or reduce the amount of concurrent work.`
     this.onOverload('refused', client.parent!.parent!.name, reason)
     return reason
   }
@@ -139,8 +141,16 @@ export class SharedResource implements Ledger, Lender {
       return `Unauthenticated clients have reached their limit for ${name} (${usage}). ${total}.`
     const { level } = account
     const who = `${level[0]!.toUpperCase()}${level.slice(1)} ${account.name.slice(0, NAME_LENGTH_MAX)}`
-    const share = `one ${level} may use ${sharePercent[level]}% of what others leave free (myelin.admission.${level}-percent)`
+    const percent = this.#policy.percentOf(level)
+    const source = percent === sharePercent[level] ? ` (myelin.admission.${level}-percent)` : ''
+    const share = `one ${level} may use ${percent}% of what others leave free${source}`
     return `${who} has reached its limit for ${name} (${usage}). ${total}, and ${share}.`
+  }
+
+  #describeCallerLimit(caller: Account): string {
+    const { max, property } = this.options.callerLimit!
+    const who = `Caller ${caller.name.slice(0, NAME_LENGTH_MAX)}`
+    return `${who} has reached its limit for ${this.options.name}. One caller may use ${this.#format(max)} on a node (${property}).`
   }
 
   #format(amount: number): string {

@@ -1,3 +1,4 @@
+import { type Reservation, unlimitedReservation } from '../../../kernel/index.js'
 import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
@@ -15,8 +16,7 @@ export const NO_SEGMENT = -1
 export const ALL_SEGMENTS = -2
 
 const CACHED_RUNS_MAX = 64
-/** At 8 bytes per hash, the caches of a context's 1,000 streams take at most 32 MB. */
-const CACHED_HASHES_MAX = 4000
+const CACHED_BYTES_MAX = 36 * 1024
 
 type Requester = Omit<SelectionRequest, 'selection'>
 
@@ -30,7 +30,9 @@ export class EventPartitioner {
   readonly #selector: EventSelector | undefined
   /** Caches recent results. Segments often read the same events shortly after each other, and need not evaluate them again. */
   readonly #cache: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
-  #cachedHashes = 0
+  /** The size of the cache. It is charged to the first client that has read events. */
+  #memory: Reservation | undefined
+  #isClosed = false
 
   /** Throws AXONIQ-2311 if the definition is invalid or this node does not support it. */
   constructor({ policy, parameters, filter }: StreamDefinition, selector: EventSelector | undefined) {
@@ -62,9 +64,20 @@ export class EventPartitioner {
       const run = await read()
       const hashes = this.#cached(run.firstToken, run.events.length)
       if (hashes !== undefined) return { run, hashes }
-      if (this.#selector === undefined) return this.#hashRun({ run, results: run.events.map(() => true) })
+      if (this.#selector === undefined)
+        return this.#hashRun({ run, results: run.events.map(() => true) }, requester)
     }
-    return this.#hashRun(await this.#selector.select({ ...requester, selection: this.#selection }, read))
+    return this.#hashRun(
+      await this.#selector.select({ ...requester, selection: this.#selection }, read),
+      requester
+    )
+  }
+
+  /** Releases the cache. */
+  close(): void {
+    this.#isClosed = true
+    this.#cache.length = 0
+    this.#memory?.close()
   }
 
   #cached(token: number, countMax: number): readonly number[] | undefined {
@@ -75,13 +88,17 @@ export class EventPartitioner {
     return undefined
   }
 
-  #hashRun({ run, results }: SelectedRun): { run: EventRun; hashes: readonly number[] } {
+  #hashRun(
+    { run, results }: SelectedRun,
+    { memory }: Requester
+  ): { run: EventRun; hashes: readonly number[] } {
     const { firstToken, events } = run
     const hashes = results.map((result, i) => this.#hashOf(events[i]!, firstToken + i, result))
-    this.#cache.push({ firstToken, hashes })
-    this.#cachedHashes += hashes.length
-    while (this.#cache.length > CACHED_RUNS_MAX || this.#cachedHashes > CACHED_HASHES_MAX)
-      this.#cachedHashes -= this.#cache.shift()!.hashes.length
+    if (this.#isClosed) return { run, hashes }
+    this.#memory ??= memory?.fork() ?? unlimitedReservation()
+    if (this.#memory.tryCharge(cachedBytesOf(hashes))) this.#cache.push({ firstToken, hashes })
+    while (this.#cache.length > CACHED_RUNS_MAX || this.#memory.amount > CACHED_BYTES_MAX)
+      this.#memory.release(cachedBytesOf(this.#cache.shift()!.hashes))
     return { run, hashes }
   }
 
@@ -94,4 +111,8 @@ export class EventPartitioner {
     }
     return this.#policy.hashOf(asClassicEvent(stored, token), token)
   }
+}
+
+function cachedBytesOf(hashes: readonly number[]): number {
+  return 96 + 8 * hashes.length
 }

@@ -10,7 +10,7 @@ import { throwIfServerError } from '../../core/storage-error.js'
 import { DeliveryManager } from './delivery/delivery-manager.js'
 import { EventPartitioner } from './event-partitioner.js'
 import { invalidRequestError } from './stream-errors.js'
-import type { StreamOptions } from './stream-options.js'
+import type { SelectionRequest, StreamOptions } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
 import {
   STREAM_FEATURE_VERSION,
@@ -47,8 +47,12 @@ export class StreamApi {
     await this.store.requireFeatureVersion(STREAM_FEATURE_VERSION, 'Persistent streams')
   }
 
-  /** Creates a stream. Returns false, and changes nothing, if it already exists. `caller` is an identity id. */
-  async create(id: string, properties: InitializationProperties, caller = ''): Promise<boolean> {
+  /** Creates a stream. Returns false, and changes nothing, if it already exists. */
+  async create(
+    id: string,
+    properties: InitializationProperties,
+    client: Pick<SelectionRequest, 'caller' | 'memory'> = { caller: '' }
+  ): Promise<boolean> {
     const { segments, initialPosition, sequencingPolicy, filter, streamName } = properties
     const definition = {
       name: streamName || id,
@@ -67,7 +71,10 @@ export class StreamApi {
     checkName('id', id)
     this.#checkSegments(segments)
     checkDefinition(definition)
-    await new EventPartitioner(definition, this.options.selector).check({ context: this.store.name, caller })
+    await new EventPartitioner(definition, this.options.selector).check({
+      context: this.store.name,
+      ...client
+    })
     const { streamsMax } = this.options
     return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
   }

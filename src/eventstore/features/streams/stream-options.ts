@@ -1,4 +1,4 @@
-import { defaultNumber, token } from '../../../kernel/index.js'
+import { defaultNumber, type Reservation, token } from '../../../kernel/index.js'
 import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 
@@ -34,6 +34,8 @@ export interface SelectionRequest {
   readonly context: string
   /** The caller's identity id. */
   readonly caller: string
+  /** The memory of the client's call, if there is one. Whatever is held for the request is charged to its owner. */
+  readonly memory?: Reservation | undefined
   /** Aborted when the result is no longer needed. */
   readonly signal?: AbortSignal | undefined
 }
@@ -47,8 +49,8 @@ export interface SelectedRun {
 
 /** Evaluates filters and payload paths off the main thread, because clients control both the expressions and the payloads. */
 export interface EventSelector {
-  /** Rejects with AXONIQ-2511 if the selection cannot be parsed. */
-  check(request: SelectionRequest): Promise<void>
+  /** Rejects with AXONIQ-2511 if the selection cannot be parsed, and with AXONIQ-1900 if the caller has no memory left for waiting. */
+  check(request: Omit<SelectionRequest, 'signal'>): Promise<void>
   /** Waits for the request's turn, and then evaluates the events that `read` returns. It calls `read` again for each retry. */
   select(request: SelectionRequest, read: () => Promise<EventRun>): Promise<SelectedRun>
 }

@@ -226,7 +226,7 @@ export const MYELIN_PROPERTIES = [
     int(
       '.search.concurrent-max',
       8,
-      'Maximum number of concurrent searches on a node. Each search runs in its own process. One context may use half of them.',
+      'Maximum number of concurrent searches on a node. Each search runs in its own process. One context may use half of what other contexts leave free.',
       {
         min: 0
       }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../../kernel/index.js'
+import type { Clock, Reservation, Timer } from '../../../../kernel/index.js'
 import { retainedText } from '../error-texts.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
@@ -7,6 +7,8 @@ import type { ProgressWriter } from './progress-writer.js'
 export interface ConsumerSink {
   /** The client's identity id. */
   readonly caller: string
+  /** The memory of the client's call. */
+  readonly memory?: Reservation
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
   /** Returns whether this many bytes of events may be held for the client until `batchSent`. If not, wait for `resume`. */
@@ -56,6 +58,10 @@ export class Consumer implements LeaseHolder {
 
   get caller(): string {
     return this.sink.caller
+  }
+
+  get memory(): Reservation | undefined {
+    return this.sink.memory
   }
 
   addPermits(segment: number, count: number): void {

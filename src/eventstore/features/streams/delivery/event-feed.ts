@@ -56,6 +56,7 @@ export class EventFeed {
 
   stop(): void {
     this.#stopped.abort()
+    this.#partitioner.close()
     this.deps.store.options.tail.forget(this.wake)
   }
 
@@ -101,10 +102,11 @@ export class EventFeed {
 
   /** Reads the next batch of a lease, on the memory of its holder, and sends it to everyone who is ready for it. */
   async #sendBatch(lease: Lease): Promise<void> {
+    const { caller, memory } = lease.consumer
     const { run, hashes } = await this.#partitioner.hashEvents(
       lease.nextToken,
       () => this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken)),
-      { context: this.deps.store.name, caller: lease.consumer.caller, signal: this.#stopped.signal }
+      { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
     )
     if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
     await this.#queueSend(() => this.#distribute(run, hashes))

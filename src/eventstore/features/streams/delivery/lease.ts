@@ -1,9 +1,10 @@
-import type { Timer } from '../../../../kernel/index.js'
+import type { Reservation, Timer } from '../../../../kernel/index.js'
 
 /** The client that holds a lease. */
 export interface LeaseHolder {
   /** The client's identity id. */
   readonly caller: string
+  readonly memory: Reservation | undefined
   readonly clientId: string
   readonly isBlocked: boolean
   readonly isDisconnected: boolean
