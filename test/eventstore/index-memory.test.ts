@@ -1,9 +1,11 @@
 import t from 'tap'
+import type { TransactionScan } from '../../src/eventstore/core/append/transaction-scan.js'
 import { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
 import { BloomFilter } from '../../src/eventstore/core/index/bloom-filter.js'
 import { ExtentIndex, NO_TIMESTAMP } from '../../src/eventstore/core/index/extent-index.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { writeIndexes } from '../../src/eventstore/core/index/index-writes.js'
+import { SequenceReserver } from '../../src/eventstore/features/aggregates/sequence-reserver.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
@@ -152,4 +154,55 @@ t.test('the cached sequence numbers of all contexts share one limit', async t =>
   t.equal(idle.highestSequence('order-0'), 0, 'the values that the next entry needs are retained')
   busy.close()
   t.equal(memory.aggregateCacheBudget.used, 0)
+})
+
+t.test('long ids count for more in the cache, even if no append ever succeeds', async t => {
+  const stored = ids('x'.repeat(256), 100)
+  const { index } = await context(new IndexMemory(), stored)
+  for (const id of stored) await index.load([id])
+  t.ok(stored.filter(id => index.highestSequence(id) !== undefined).length <= 3)
+  t.equal(index.highestSequence(stored.at(-1)!), 0)
+})
+
+t.test('a load that exceeds the cache completes while other loads evict from it', async t => {
+  const stored = ids('order', 30)
+  const { index, store } = await context(new IndexMemory(), stored)
+  await index.load(stored.slice(0, 10))
+  const other = index.load(ids('other', 20)).then(() => index.trim())
+  const getMany = store.getMany.bind(store)
+  store.getMany = keys => other.then(() => getMany(keys))
+  await index.load(stored)
+  t.same(new Set(stored.map(id => index.highestSequence(id))), new Set([0]))
+})
+
+t.test('ids that V8 hashes by length alone are never map keys, and are still told apart', async t => {
+  const long = ids('x'.repeat(16_383), 10)
+  const { index, add, checkpoint } = await context(new IndexMemory(), [])
+  const lengths = [0]
+  const { set } = Map.prototype
+  t.intercept(Map.prototype, 'set', {
+    value(this: Map<unknown, unknown>, key: unknown, value: unknown) {
+      // The keys of the in-memory state store start with a binary prefix.
+      if (typeof key === 'string' && /^[\d:]*x/.test(key)) lengths.push(key.length)
+      return set.call(this, key, value)
+    }
+  })
+  const check = new SequenceReserver({ caughtUp: async () => {} }, () => index)
+  const ranges = {
+    keys: () => [long[0]],
+    [Symbol.iterator]: () => [[long[0], { first: 0, last: 0 }]].values()
+  }
+  await check.reserve({ ranges } as unknown as TransactionScan)
+  await t.rejects(async () => check.reserve({ ranges } as unknown as TransactionScan), {
+    code: 'AXONIQ-2000'
+  })
+  add([...long.slice(1), long[1]!])
+  const expected = [-1, 1, 0, 0, 0, 0, 0, 0, 0, 0]
+  const highest = () => long.map(id => index.highestSequence(id))
+  t.same(highest(), expected)
+  await checkpoint()
+  await index.prepare(long)
+  t.same(highest(), expected)
+  for (const i of [2, 3, 2]) t.match(await index.runs(long[i]!, 0), [{ positions: [i - 1] }])
+  t.ok(Math.max(...lengths) <= 16_383)
 })

@@ -1,14 +1,16 @@
 import assert from 'node:assert'
 import { AggregateFilter, type AggregateFilterOptions } from './aggregate-filter.js'
 import { type AggregateRun, ExtentIndex } from './extent-index.js'
+import { type MapKey, mapKey } from './map-key.js'
+import { SequenceCache } from './sequence-cache.js'
 import { StoredIndex, type StoredIndexOptions } from './stored-index.js'
 
 export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilterOptions {
-  /** Capacity, in aggregates, of the cache of highest sequence numbers that were read from the state store. */
+  /** Capacity of the cache of highest sequence numbers, in aggregates. Those with long ids count several times. */
   readonly cachedAggregatesMax: number
 }
 
-const NOTHING: ReadonlyMap<string, number> = new Map()
+const NOTHING: ReadonlyMap<MapKey, number> = new Map()
 /** Reading this many ids and adding them to the filter takes about 2 ms. */
 const IDS_PER_SLICE = 500
 
@@ -22,11 +24,10 @@ export class AggregateIndex {
   /** Indexes of the completed extents that are in memory, oldest first. The first `#written` of them are also in the state store. */
   #complete: ExtentIndex[] = []
   #written = 0
-  /** Highest sequence numbers read from the state store, oldest first. Holds only aggregates that are absent from the in-memory indexes. */
-  readonly #sequenceCache = new Map<string, number>()
-  readonly #clearSequenceCache = () => this.#sequenceCache.clear()
+  /** Holds only aggregates that are absent from the in-memory indexes. */
+  readonly #sequenceCache = new SequenceCache()
   /** The highest sequence numbers that the next entry needs. This map protects them from cache eviction until an event is added. */
-  #prepared: ReadonlyMap<string, number> = NOTHING
+  #prepared: ReadonlyMap<MapKey, number> = NOTHING
   #evictions = 0
   readonly #stored: StoredIndex
   readonly #filter: AggregateFilter
@@ -61,7 +62,7 @@ export class AggregateIndex {
       if (highest !== undefined) return highest
     }
     if (!this.storeHasRuns) return -1
-    return this.#sequenceCache.get(aggregateId) ?? this.#prepared.get(aggregateId)
+    return this.#sequenceCache.get(aggregateId) ?? this.#prepared.get(mapKey(aggregateId))
   }
 
   /** Loads the sequence numbers that the next entry needs, and pins them until it is applied. */
@@ -71,32 +72,35 @@ export class AggregateIndex {
 
   /** Loads the highest sequence numbers of these aggregates from the state store, unless they are already in memory. */
   async load(aggregateIds: readonly string[]): Promise<void> {
+    // Rejected appends load numbers too, and nothing is applied that would trim the cache after them.
+    this.trim()
     for (;;) {
       const generation = this.#evictions
       const missing = aggregateIds.filter(id => this.highestSequence(id) === undefined)
       if (missing.length === 0) return
+      // Other loads may evict these during the read. Restoring them ensures that a transaction larger than the cache makes progress.
+      const cached = aggregateIds.map(id => this.#sequenceCache.get(id))
       const values = await this.#stored.highestSequences(missing)
       // If an extent was evicted from memory during the read, the values may be stale.
       if (generation !== this.#evictions) continue
+      aggregateIds.forEach((id, i) => {
+        if (cached[i] !== undefined && !this.#inMemory(id)) this.#sequenceCache.set(id, cached[i])
+      })
       missing.forEach((id, i) => {
         if (values[i] === -1) this.#filter.recordMiss()
         if (!this.#inMemory(id)) this.#sequenceCache.set(id, values[i]!)
       })
-      this.options.indexMemory.aggregateCacheBudget.update(this.#clearSequenceCache, this.#sequenceCache.size)
+      this.options.indexMemory.aggregateCacheBudget.update(
+        this.#sequenceCache.clear,
+        this.#sequenceCache.weight
+      )
       return
     }
   }
 
   /** Evicts the oldest cached sequence numbers if the cache is over its limit. */
   trim(): void {
-    const { cachedAggregatesMax } = this.options
-    if (this.#sequenceCache.size <= cachedAggregatesMax) return
-    // Evict in bulk, because each new Map iterator has to skip over previously deleted entries.
-    const keep = cachedAggregatesMax - Math.floor(cachedAggregatesMax / 16)
-    for (const id of this.#sequenceCache.keys()) {
-      if (this.#sequenceCache.size <= keep) return
-      this.#sequenceCache.delete(id)
-    }
+    this.#sequenceCache.trim(this.options.cachedAggregatesMax)
   }
 
   add(aggregateId: string | undefined, sequenceNumber: number, timestampMs: number, position: number): void {
@@ -130,7 +134,7 @@ export class AggregateIndex {
   /** Frees the filter and the cache, so that other contexts can use their memory budget. */
   close(): void {
     this.#filter.close()
-    this.options.indexMemory.aggregateCacheBudget.remove(this.#clearSequenceCache)
+    this.options.indexMemory.aggregateCacheBudget.remove(this.#sequenceCache.clear)
   }
 
   /** Evicts the indexes that are already in the state store, except those of the active segment. */
@@ -170,11 +174,11 @@ export class AggregateIndex {
 
   /** Pins the sequence numbers for the next entry. Returns false if any of them must be loaded first. */
   #pin(aggregateIds: readonly string[]): boolean {
-    const prepared = new Map<string, number>()
+    const prepared = new Map<MapKey, number>()
     for (const id of aggregateIds) {
       const highest = this.highestSequence(id)
       if (highest === undefined) return false
-      prepared.set(id, highest)
+      prepared.set(mapKey(id), highest)
     }
     this.#prepared = prepared
     return true

@@ -1,4 +1,5 @@
 import { decodeSortable, encodeSortable } from '../state/keys.js'
+import { type MapKey, mapKey } from './map-key.js'
 
 /**
  * The file positions of one aggregate's events within one extent. Sequence numbers have no gaps, so event `firstSequence + i` is at byte
@@ -21,6 +22,7 @@ export interface RunReadRange {
 }
 
 interface MutableRun {
+  readonly aggregateId: string
   readonly firstSequence: number
   readonly positions: number[]
 }
@@ -35,7 +37,7 @@ const EVENTS_PER_TIME_POINT = 4096
 
 /** The in-memory aggregate and time index of one extent (see `storage/segments/format/segment-extent.ts`). */
 export class ExtentIndex {
-  readonly #runs = new Map<string, MutableRun>()
+  readonly #runs = new Map<MapKey, MutableRun>()
   readonly timePoints: TimeIndexEntry[] = []
   #nextToken: number
 
@@ -56,28 +58,34 @@ export class ExtentIndex {
     if (timestampMs > this.timestampMaxMs) this.timestampMaxMs = Math.min(timestampMs, TIMESTAMP_MAX)
     this.#nextToken++
     if (aggregateId === undefined) return
-    const run = this.#runs.get(aggregateId)
+    const run = this.#runs.get(mapKey(aggregateId))
     if (run === undefined)
-      this.#runs.set(aggregateId, { firstSequence: sequenceNumber, positions: [position] })
+      this.#runs.set(mapKey(aggregateId), {
+        aggregateId,
+        firstSequence: sequenceNumber,
+        positions: [position]
+      })
     else run.positions.push(position)
   }
 
   has(aggregateId: string): boolean {
-    return this.#runs.has(aggregateId)
+    return this.#runs.has(mapKey(aggregateId))
   }
 
   highestSequence(aggregateId: string): number | undefined {
-    const run = this.#runs.get(aggregateId)
+    const run = this.#runs.get(mapKey(aggregateId))
     return run === undefined ? undefined : run.firstSequence + run.positions.length - 1
   }
 
   run(aggregateId: string): AggregateRun | undefined {
-    const run = this.#runs.get(aggregateId)
-    return run === undefined ? undefined : { extent: this.extent, ...run }
+    const run = this.#runs.get(mapKey(aggregateId))
+    return run === undefined
+      ? undefined
+      : { extent: this.extent, firstSequence: run.firstSequence, positions: run.positions }
   }
 
-  runs(): IterableIterator<[aggregateId: string, run: MutableRun]> {
-    return this.#runs.entries()
+  *runs(): IterableIterator<[aggregateId: string, run: MutableRun]> {
+    for (const run of this.#runs.values()) yield [run.aggregateId, run]
   }
 }
 

@@ -1,5 +1,6 @@
 import { LRUCache } from 'lru-cache'
 import type { AggregateRun } from './extent-index.js'
+import { type MapKey, retainedLength } from './map-key.js'
 
 /** One aggregate's stored runs in the extents before `beforeExtent`. Those extents are immutable. */
 export interface CachedRuns {
@@ -14,7 +15,7 @@ const ENTRY_BYTES = 260
 const RUN_BYTES = 200
 const POSITION_BYTES = 8
 
-export type RunCache = LRUCache<string, CachedRuns>
+export type RunCache = LRUCache<MapKey, CachedRuns>
 
 /** Creates the run cache that all contexts on a node share. Entries larger than half of `bytesMax` are not cached. */
 export function createRunCache(bytesMax: number): RunCache {
@@ -23,8 +24,8 @@ export function createRunCache(bytesMax: number): RunCache {
   return new LRUCache({ maxSize, maxEntrySize: Math.ceil(maxSize / 2), sizeCalculation: sizeInBytes })
 }
 
-function sizeInBytes({ runs }: CachedRuns, key: string): number {
-  let bytes = ENTRY_BYTES + 2 * key.length
+function sizeInBytes({ runs }: CachedRuns, key: MapKey): number {
+  let bytes = ENTRY_BYTES + 2 * retainedLength(key)
   for (const { positions } of runs) bytes += RUN_BYTES + POSITION_BYTES * positions.length
   return bytes
 }

@@ -10,6 +10,7 @@ import {
 import { listKeys } from '../state/purge.js'
 import { type AggregateRun, decodeRun } from './extent-index.js'
 import type { IndexMemory } from './index-memory.js'
+import { mapKey } from './map-key.js'
 import type { CachedRuns } from './run-cache.js'
 
 export interface StoredIndexOptions {
@@ -41,7 +42,7 @@ export class StoredIndex {
    */
   async runs(aggregateId: string, from: number, beforeExtent: number): Promise<readonly AggregateRun[]> {
     const { cache, stats, searchSlots } = this.options.indexMemory
-    const key = this.#keyPrefix + aggregateId
+    const key = mapKey(this.#keyPrefix + aggregateId)
     const cached = cache.get(key)
     if (cached?.beforeExtent === beforeExtent && cached.from <= from) {
       stats.cacheHits++

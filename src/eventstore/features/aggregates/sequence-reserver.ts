@@ -2,6 +2,7 @@ import { ServerError } from '../../../wire/index.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
+import { type MapKey, mapKey } from '../../core/index/map-key.js'
 
 /** The sequence number reservations held by one transaction. */
 export type TransactionReservations = readonly (readonly [aggregateId: string, SequenceReservation])[]
@@ -18,7 +19,7 @@ interface SequenceReservation {
  */
 export class SequenceReserver {
   /** Sequence numbers reserved by transactions that are proposed but not yet applied. Reservations are local to the proposing node. */
-  readonly #reserved = new Map<string, SequenceReservation>()
+  readonly #reserved = new Map<MapKey, SequenceReservation>()
 
   constructor(
     private readonly store: Pick<ApiServices, 'caughtUp'>,
@@ -40,7 +41,7 @@ export class SequenceReserver {
     for (const [id, reservation] of reserved) {
       reservation.transactions--
       if (reservation.transactions > 0 && !failed) continue
-      if (this.#reserved.get(id) === reservation) this.#reserved.delete(id)
+      if (this.#reserved.get(mapKey(id)) === reservation) this.#reserved.delete(mapKey(id))
     }
   }
 
@@ -75,7 +76,7 @@ export class SequenceReserver {
   }
 
   #highest(aggregateId: string): number | undefined {
-    return this.#reserved.get(aggregateId)?.last ?? this.index().highestSequence(aggregateId)
+    return this.#reserved.get(mapKey(aggregateId))?.last ?? this.index().highestSequence(aggregateId)
   }
 
   #reserveAll(scan: TransactionScan): TransactionReservations {
@@ -83,10 +84,10 @@ export class SequenceReserver {
   }
 
   #reserveOne(aggregateId: string, last: number): SequenceReservation {
-    let reservation = this.#reserved.get(aggregateId)
+    let reservation = this.#reserved.get(mapKey(aggregateId))
     if (reservation === undefined) {
       reservation = { last, transactions: 0 }
-      this.#reserved.set(aggregateId, reservation)
+      this.#reserved.set(mapKey(aggregateId), reservation)
     }
     reservation.last = last
     reservation.transactions++
