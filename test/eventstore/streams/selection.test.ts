@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { PooledEventSelector } from '../../../plugins/search/pooled-event-selector.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
-import { systemClock } from '../../../src/kernel/index.js'
+import { AdmissionControl, systemClock } from '../../../src/kernel/index.js'
 import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { until } from '../../support/cluster-processes.js'
@@ -91,15 +91,17 @@ t.test('policies and filters determine the segment of each event, for any payloa
     await t.rejects(read(filter), { code: 'AXONIQ-2511', message: /At character/ })
   await t.rejects(read('', BY_PROPERTY, 'XML', 'Xml', '//['), { code: 'AXONIQ-2511', message: /XML path/ })
 
+  const { memory } = new AdmissionControl({ memoryBytesMax: 2 ** 20 })
+  const call = memory.reserve({ context: 'a', caller: 'ann', client: 'one' })
   const checks = await Promise.allSettled(
     range(0, 1001).map(() =>
-      selector.check({ selection: { filter: '', paths: [] }, context: 'a', caller: '' })
+      selector.check({ selection: { filter: '', paths: [] }, context: 'a', caller: '', memory: call })
     )
   )
   t.equal(
     checks.findIndex(({ status }) => status === 'rejected'),
-    1000,
-    'the queue of checks is bounded'
+    31,
+    "the queue of checks is bounded by the client's memory"
   )
 })
 
