@@ -9,6 +9,7 @@ import { runMyelin, until } from '../support/cluster-processes.js'
 import { appendRequest, tagsRequest } from '../support/dcb-messages.js'
 import { EventClient, testEvent } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 const DCB = `${PACKAGE}.dcb.DcbEventStore`
@@ -17,7 +18,7 @@ t.test(
   'a converted context serves both aggregate and DCB calls, and stays converted',
   { timeout: 400_000 },
   async t => {
-    const root = t.testdir({ node: {}, restored: {} })
+    const root = testDirectory(t, { node: {}, restored: {} })
     const start = (name: string) => ServerProcess.start({ directory: join(root, name) })
     let server = await start('node')
     t.teardown(() => server.stop('SIGKILL'))

@@ -5,6 +5,7 @@ import { BytesClient } from '../../bench/client.js'
 import { listContexts, runMyelin } from '../support/cluster-processes.js'
 import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 
@@ -12,7 +13,7 @@ t.test(
   'the command line creates, searches, backs up and restores DCB contexts',
   { timeout: 400_000 },
   async t => {
-    const root = t.testdir({ node: {}, restored: {} })
+    const root = testDirectory(t, { node: {}, restored: {} })
     const start = (name: string) => ServerProcess.start({ directory: join(root, name), standalone: false })
     let server = await start('node')
     const myelin = async (...args: string[]) => {

@@ -5,6 +5,7 @@ import { TestAuthority } from '../support/certificates.js'
 import { myelin } from '../support/command-line.js'
 import { freePorts } from '../support/free-ports.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const PREFIX = 'axoniq.axonserver'
 
@@ -28,7 +29,7 @@ t.test('requiring client certificates without TLS prevents startup', async t => 
 t.test(
   'mutual TLS with unprotected HTTP and internal ports is reported in the log, the status and health',
   async t => {
-    const authority = new TestAuthority(t.testdir())
+    const authority = new TestAuthority(testDirectory(t))
     const { certificate, key } = authority.write('node')
     const server = await ServerProcess.start({
       properties: {
@@ -63,7 +64,7 @@ t.test(
 )
 
 t.test('config check rejects a protection whose plugin is not loaded', async t => {
-  const directory = t.testdir()
+  const directory = testDirectory(t)
   for (const [plugin, property, problem] of [
     ['tls', `${PREFIX}.ssl.enabled`, /ssl\.enabled requires TLS, but no plugin provides it/],
     ['tls', 'security.require-ssl', /require-ssl requires TLS, but no plugin provides it/],

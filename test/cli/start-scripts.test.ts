@@ -4,6 +4,7 @@ import { call } from '../plugins/rest/http-client.js'
 import { TestAuthority } from '../support/certificates.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { myelin } from '../support/command-line.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const PREFIX = 'axoniq.axonserver'
 const hasIpv6 = Object.values(networkInterfaces()).some(found =>
@@ -11,7 +12,7 @@ const hasIpv6 = Object.values(networkInterfaces()).some(found =>
 )
 
 t.test('a node logs that it is not applying its template, and a script can initialize it', async t => {
-  const directory = t.testdir({ 'cluster-template.yml': 'axoniq: {}' })
+  const directory = testDirectory(t, { 'cluster-template.yml': 'axoniq: {}' })
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const server = await nodes.start('a', { directory })
@@ -40,7 +41,7 @@ t.test('a node logs that it is not applying its template, and a script can initi
 t.test('a script can name the first context', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
-  const { url } = await nodes.start('a', { directory: t.testdir() })
+  const { url } = await nodes.start('a', { directory: testDirectory(t) })
   t.equal((await call(`${url}/v2/cluster/init?initialContext=orders`, 'POST')).status, 202)
   const { text } = await call(`${url}/v1/public/context`)
   t.match(text, /"context":"orders"/)
@@ -52,7 +53,7 @@ for (const { hostname, written, skip } of [
   { hostname: '[0:0::1]', written: '[::1]', skip: !hasIpv6 && 'this machine has no IPv6' }
 ]) {
   t.test(`nodes at ${hostname} form a cluster with TLS through ${written}`, { skip }, async t => {
-    const authority = new TestAuthority(t.testdir())
+    const authority = new TestAuthority(testDirectory(t))
     const { certificate, key } = authority.write('node', { hosts: ['localhost', '::1'] })
     const nodes = new ClusterProcesses({
       [`${PREFIX}.hostname`]: hostname,

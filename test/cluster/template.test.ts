@@ -3,6 +3,7 @@ import { renderClusterTemplate } from '../../plugins/cluster/routes/cluster-temp
 import { hashToken, PasswordHasher } from '../../src/access/index.js'
 import { type ClusterAdministration, readTemplate } from '../../src/cluster/index.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 import { createNodes, join, rolesOf, until } from './memory/memory-nodes.js'
 
 const TEMPLATE = `axoniq.axonserver:
@@ -91,7 +92,7 @@ t.test('an error in a template is reported with its line and key', async t => {
 })
 
 t.test('a server applies the template in its directory', async t => {
-  const directory = t.testdir({ 'cluster-template.yml': TEMPLATE })
+  const directory = testDirectory(t, { 'cluster-template.yml': TEMPLATE })
   const server = await ServerProcess.start({
     directory,
     standalone: false,

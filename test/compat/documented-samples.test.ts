@@ -9,13 +9,14 @@ import { myelin } from '../support/command-line.js'
 import { freePorts } from '../support/free-ports.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const PREFIX = 'axoniq.axonserver'
 const TOKEN = 'the-token-of-the-shop'
 const APPENDED = { code: 0, output: 'Opened by Ada\n' }
 
 t.test('the samples in the documentation work with a secured node', async t => {
-  const directory = t.testdir()
+  const directory = testDirectory(t)
   const authority = new TestAuthority(directory)
   const { certificate, key } = authority.write('node')
   const server = await ServerProcess.start({

@@ -8,6 +8,7 @@ import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { EventClient, testEvent } from '../support/event-client.js'
 import { javaProject } from '../support/java-project.js'
 import { listedSegments } from '../support/stream-client.js'
+import { testDirectory } from '../support/test-directory.js'
 import { autocluster, NODES, waitUntilFormed } from '../upgrade/last-release.js'
 import { javaApplication } from './support/cluster-application.js'
 
@@ -21,7 +22,7 @@ t.test(
   options,
   async t => {
     const classPath = await javaProject('framework')
-    const file = join(t.testdir({ handled: '' }), 'handled')
+    const file = join(testDirectory(t, { handled: '' }), 'handled')
     const nodes = new ClusterProcesses({ 'axoniq.axonserver.streams.segment-close-seconds': '2' })
     t.teardown(() => nodes.remove())
     const properties = autocluster((await nodes.ports(NODES[0])).internal)

@@ -5,13 +5,14 @@ import { TestAuthority } from '../support/certificates.js'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 t.test(
   'an Axon Framework application works over TLS with a token that is limited to its own context',
   { skip: missingProgram('java', 'mvn') ?? false, timeout: 400_000 },
   async t => {
     const classPath = await javaProject('framework')
-    const authority = new TestAuthority(t.testdir())
+    const authority = new TestAuthority(testDirectory(t))
     const { certificate, key } = authority.write('node')
     const server = await ServerProcess.start({
       properties: {

@@ -6,13 +6,14 @@ import { missingProgram } from '../support/client-checks.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
 const options = { skip: missingProgram('curl') ?? false }
 
 for (const guide of ['configure-with-a-properties-file.md', 'install-a-plugin.md']) {
   t.test(`the commands in ${guide} work as shown`, options, async t => {
-    const directory = t.testdir()
+    const directory = testDirectory(t)
     let httpPort = 0
     const page = new Walkthrough(`how-to/${guide}`, {
       directory,
@@ -28,7 +29,7 @@ for (const guide of ['configure-with-a-properties-file.md', 'install-a-plugin.md
 }
 
 t.test('the commands in set-up-an-mtls-cluster.md work as shown', options, async t => {
-  const root = t.testdir({ 'node-1': {} })
+  const root = testDirectory(t, { 'node-1': {} })
   const directory = join(root, 'node-1')
   const cluster = new ClusterProcesses()
   t.teardown(() => cluster.remove())

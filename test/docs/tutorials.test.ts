@@ -4,12 +4,13 @@ import t from 'tap'
 import { missingProgram } from '../support/client-checks.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
 const options = { skip: missingProgram('curl') ?? false }
 
 t.test('the commands in the README work as shown', options, async t => {
-  const directory = t.testdir()
+  const directory = testDirectory(t)
   const server = await ServerProcess.start({ directory })
   t.teardown(() => server.stop())
   const localise = (text: string) => text.replaceAll('8024', `${server.httpPort}`)
@@ -17,7 +18,7 @@ t.test('the commands in the README work as shown', options, async t => {
 })
 
 t.test('the commands in "Store your first events" work as shown', options, async t => {
-  const directory = t.testdir()
+  const directory = testDirectory(t)
   let server = await ServerProcess.start({ directory })
   t.teardown(() => server.stop())
   const page = new Walkthrough('tutorials/first-events.md', {
@@ -32,7 +33,7 @@ t.test('the commands in "Store your first events" work as shown', options, async
 })
 
 t.test('the commands in "Run a three-node cluster" work as shown', options, async t => {
-  const directory = t.testdir()
+  const directory = testDirectory(t)
   const names = ['node-1', 'node-2', 'node-3']
   const cluster = new ClusterProcesses()
   t.teardown(() => cluster.remove())

@@ -5,6 +5,7 @@ import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 /** Contains the aggregates `a` and `b`, in 4 KB segments. */
 const EARLIER_DATA = join(repository, 'test/durability/earlier-data/16d989d-stopped.tar.gz')
@@ -16,7 +17,7 @@ t.test(
   'the aggregate filter covers aggregates written by an earlier version, including after a shutdown and a kill',
   { timeout: 300_000 },
   async t => {
-    const directory = t.testdir()
+    const directory = testDirectory(t)
     execFileSync('tar', ['xzf', EARLIER_DATA, '-C', directory])
     const stored = ['a', 'b']
     for (const [run, signal] of (['SIGTERM', 'SIGKILL', 'SIGTERM'] as const).entries()) {

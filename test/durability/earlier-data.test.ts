@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
+import { testDirectory } from '../support/test-directory.js'
 import { aggregates } from '../upgrade/content/aggregates.js'
 import { clockOneDayAfter } from '../upgrade/saved-clock.js'
 
@@ -14,7 +15,7 @@ for (const ending of ['stopped', 'killed']) {
     `data from a ${ending} standalone node opens unchanged, and the node can grow into a cluster`,
     { timeout: 300_000 },
     async t => {
-      const directory = t.testdir()
+      const directory = testDirectory(t)
       const archive = join(
         repository,
         'test/durability/earlier-data',

@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { runCommandLine, type StartRequest } from '../../src/cli/index.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const plugin = join(repository, 'test', 'kernel', 'fixtures', 'process')
 const started = /Started AxonServer in \d+\.\d+ seconds \(process running for \d+\.\d+\)/
@@ -135,7 +136,7 @@ t.test(
 )
 
 t.test('replaces a stale PID file and logs a warning', async t => {
-  const directory = t.testdir({ run: { 'AxonIQ.pid': '4711@elsewhere' } })
+  const directory = testDirectory(t, { run: { 'AxonIQ.pid': '4711@elsewhere' } })
   const server = launch(t, 'good', { 'axoniq.axonserver.pid-file-location': './run' }, directory)
   await server.waitFor(started, 20_000)
   t.match(server.output, /WARN .*replacing existing PID file.*4711@elsewhere/)

@@ -9,6 +9,7 @@ import { connect, exchange } from '../plugins/grpc/fixture.js'
 import { ErrorLog } from '../plugins/rest/fixtures.js'
 import { testEvent } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const ORIGIN = { context: 'orders', rights: ALL_RIGHTS }
 const text = (field: number, value: string) => wrapMessage(field, Buffer.from(value))
@@ -111,7 +112,7 @@ t.test('a subscription proceeds with the intercepted query and no other', async 
 })
 
 t.test('no server method lets a message bypass the interceptors', async t => {
-  const plugins = t.testdir({
+  const plugins = testDirectory(t, {
     'strict.mjs': `import { Interceptor } from 'myelin/plugin'
       const check = message => message.head.sequenceNumber === 0 || message.refuse('no')
       export default { name: 'strict', version: '1.0.0', kernel: '*', extends: [Interceptor],

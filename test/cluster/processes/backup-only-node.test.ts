@@ -5,13 +5,14 @@ import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
 import { appendOnce } from '../../support/retry.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const PRIMARIES = ['node-1', 'node-2', 'node-3']
 const BACKUP = 'backup-1'
 const BATCH = 10
 
 t.test('the commands of the manual set up a backup-only node, and rebuild the cluster from it', async t => {
-  const root = t.testdir()
+  const root = testDirectory(t)
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const manual = new Manual(['run-a-backup-only-node.md'], {

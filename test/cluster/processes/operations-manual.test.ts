@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { Manual } from '../../support/manual.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const NAMES = ['node-1', 'node-2', 'node-3']
 
@@ -49,7 +50,10 @@ t.test('the documented template forms a cluster, and the documented recovery.jso
   const template = manual
     .example('yaml')
     .replace('node-1.example.com:8224', `localhost:${(await nodes.ports('node-1')).internal}`)
-  const root = t.testdir(Object.fromEntries(NAMES.map(name => [name, { 'cluster-template.yml': template }])))
+  const root = testDirectory(
+    t,
+    Object.fromEntries(NAMES.map(name => [name, { 'cluster-template.yml': template }]))
+  )
   const exportWith = async (expected: RegExp) => {
     let text = ''
     await until(`the export matches ${expected}`, async () => {

@@ -8,6 +8,7 @@ import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { appendOnce, becomes } from '../../support/retry.js'
 import { shippedServer } from '../../support/shipped-server.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 t.test(
   'an operator can list and control the clients of all nodes from a shell',
@@ -135,7 +136,7 @@ t.test(
 )
 
 t.test('the token and CA for a secured node can be set in the environment', { timeout: 200_000 }, async t => {
-  const authority = new TestAuthority(t.testdir())
+  const authority = new TestAuthority(testDirectory(t))
   const { certificate, key } = authority.write('node')
   const token = 'the-token-of-the-administrators'
   const cluster = new ClusterProcesses({

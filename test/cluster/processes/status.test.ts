@@ -9,6 +9,7 @@ import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { allSettled, ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { shippedServer } from '../../support/shipped-server.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 /** While the file `fail` exists, this plugin makes every component of the node report WARN without a reason, and adds one of its own. */
 const PLUGIN = `
@@ -31,7 +32,7 @@ t.setTimeout(300_000)
 t.test('every node of a real cluster reports the true status', async t => {
   const cluster = new ClusterProcesses()
   t.teardown(() => cluster.remove())
-  const plugin = join(t.testdir({ 'plugin.mjs': PLUGIN }), 'plugin.mjs')
+  const plugin = join(testDirectory(t, { 'plugin.mjs': PLUGIN }), 'plugin.mjs')
   const [a, b, c] = await Promise.all([
     cluster.start('a'),
     cluster.start('b', {

@@ -5,6 +5,7 @@ import { SeededRandom } from '../../../src/storage/testing.js'
 import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { Manual } from '../../support/manual.js'
 import { becomes } from '../../support/retry.js'
+import { testDirectory } from '../../support/test-directory.js'
 import { EventCalls } from '../processes/event-calls.js'
 import { History } from '../processes/history.js'
 import { HistoryClients } from '../processes/history-clients.js'
@@ -17,7 +18,7 @@ t.test(
   'retention works as documented, under load and across a crash of the SECONDARY',
   { timeout: 600_000 },
   async t => {
-    const root = t.testdir({ whole: {}, cut: {} })
+    const root = testDirectory(t, { whole: {}, cut: {} })
     const nodes = new ClusterProcesses({
       'axoniq.axonserver.event.segment-size': '16KB',
       'axoniq.axonserver.event.storage': 'events',

@@ -5,6 +5,7 @@ import t from 'tap'
 import { listRpcs } from '../../hostile/support/reflection.js'
 import { runMyelin } from '../../support/cluster-processes.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const bytes = (message: Buffer) => message
 const TOKEN = 'a-token-that-is-long-enough'
@@ -86,7 +87,7 @@ t.test('only public methods and routes work without credentials', { timeout: 120
   })
 
   await t.test('the CLI says which system token was rejected', async t => {
-    const directory = t.testdir({ security: { '.token': 'the-token-of-another-node' } })
+    const directory = testDirectory(t, { security: { '.token': 'the-token-of-another-node' } })
     const { errors } = await runMyelin(['contexts', '-S', server.url], directory)
     t.match(errors, /sent the system token in \S+security\/\.token.*Each node has its own/)
   })

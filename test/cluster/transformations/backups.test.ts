@@ -7,13 +7,14 @@ import { event } from '../../eventstore/store-fixture.js'
 import { runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { testDirectory } from '../../support/test-directory.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 
 t.test(
   'a script that copies only new files makes a complete backup, both during and after a transformation',
   { timeout: 300_000 },
   async t => {
-    const root = t.testdir({ node: {}, restored: {} })
+    const root = testDirectory(t, { node: {}, restored: {} })
     const start = async (name: string) => {
       const server = await ServerProcess.start({ directory: join(root, name) })
       const [client, events] = [new TransformationClient(server.address), new EventClient(server.address)]

@@ -8,6 +8,7 @@ import { runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { filesWith } from '../../support/files-with.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { testDirectory } from '../../support/test-directory.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
@@ -15,7 +16,7 @@ const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 const SECRET = 'Qx7#Zk9!Wv3'
 
 t.test("a transformation and a compaction erase a person's data", { timeout: 300_000 }, async t => {
-  const root = t.testdir({ node: {}, restored: {} })
+  const root = testDirectory(t, { node: {}, restored: {} })
   const start = async (name: string, properties = {}) => {
     const server = await ServerProcess.start({ directory: join(root, name), properties })
     const [client, events] = [new TransformationClient(server.address), new EventClient(server.address)]

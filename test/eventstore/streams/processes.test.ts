@@ -7,6 +7,7 @@ import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess, type ServerProcessOptions } from '../../support/server-process.js'
 import { listedSegments, StreamClient, streamProperties } from '../../support/stream-client.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 async function start(t: Test, options: ServerProcessOptions) {
   const server = await ServerProcess.start(options)
@@ -35,7 +36,7 @@ async function start(t: Test, options: ServerProcessOptions) {
 }
 
 t.test('a filtered stream in a DCB context resumes after a kill and after a restore from backup', async t => {
-  const root = t.testdir({ old: {}, restored: {} })
+  const root = testDirectory(t, { old: {}, restored: {} })
   const options = (name: string) => ({
     directory: join(root, name),
     properties: { 'axoniq.axonserver.standalone-dcb': 'true' }
@@ -85,7 +86,7 @@ t.test('a filtered stream in a DCB context resumes after a kill and after a rest
 })
 
 t.test('the dashboard shows a stream with its lag, and can modify it', withBrowser(), async t => {
-  const { server, events, read, stands } = await start(t, { directory: t.testdir() })
+  const { server, events, read, stands } = await start(t, { directory: testDirectory(t) })
   await events.append('a', 0, 7)
   const stream = await read(6)
   const tab = await Tab.open(t)

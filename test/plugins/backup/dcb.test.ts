@@ -4,6 +4,7 @@ import { allSettled, runMyelin } from '../../support/cluster-processes.js'
 import { appendRequest, tagsRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 const PROPERTIES = {
@@ -14,7 +15,7 @@ const PROPERTIES = {
 t.test(
   'a restored DCB context checks conditions against all its tags, although the backup code is unaware of tags',
   async t => {
-    const root = t.testdir({ old: {}, restored: {} })
+    const root = testDirectory(t, { old: {}, restored: {} })
     const start = async (name: string) => {
       const server = await ServerProcess.start({ directory: join(root, name), properties: PROPERTIES })
       const client = new EventClient(server.address)

@@ -6,6 +6,7 @@ import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
 import { appendOnce, becomes } from '../../support/retry.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const OLD = ['node-1', 'node-2', 'node-3']
 const NEW = ['new-1', 'new-2', 'new-3']
@@ -13,7 +14,7 @@ const EVENTS_PER_APPEND = 3
 const SMALL_SEGMENTS = { 'axoniq.axonserver.event.segment-size': '64KB' }
 
 t.test('the commands in the manual restore a wiped cluster on other hosts', async t => {
-  const root = t.testdir({ 'new-1': {}, 'new-2': {}, single: {} })
+  const root = testDirectory(t, { 'new-1': {}, 'new-2': {}, single: {} })
   const old = new ClusterProcesses({
     ...SMALL_SEGMENTS,
     'axoniq.axonserver.controldb-backup-location': join(root, 'backups')

@@ -24,6 +24,7 @@ import { encodeMessage } from '../../../src/wire/index.js'
 import { runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const fs = new NodeFileSystem()
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
@@ -36,7 +37,7 @@ const PROPERTIES = {
 }
 
 t.test('backups of one node', async t => {
-  const root = t.testdir({ node: {}, restored: {}, partial: {} })
+  const root = testDirectory(t, { node: {}, restored: {}, partial: {} })
   const at = (...path: string[]) => join(root, 'node', ...path)
   const start = (directory = at(), properties = {}) =>
     ServerProcess.start({ directory, properties: { ...PROPERTIES, ...properties } })

@@ -5,11 +5,12 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { allSettled, runMyelin } from '../../support/cluster-processes.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { testDirectory } from '../../support/test-directory.js'
 
 const HOUR_MS = 3_600_000
 
 t.test('a scheduled event survives a restore and a context deletion, and is published when due', async t => {
-  const root = t.testdir({
+  const root = testDirectory(t, {
     old: {},
     restored: {},
     'later.cjs': `const { now } = Date; Date.now = () => now() + ${HOUR_MS}`
