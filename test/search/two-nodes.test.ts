@@ -304,7 +304,7 @@ t.test('a search ends on node shutdown, at its deadline, or when a step times ou
   const live = new SearchClient(client, { query: 'count()', liveEvents: true })
   await live.gets('filesCompleted')
   await a.stop()
-  t.equal(await live.ended, 'OK')
+  t.match(await live.ended, /UNAVAILABLE.*AXONIQ-1400/)
   await cluster.start('a', { properties: { 'axoniq.axonserver.query.timeout': '500' } })
   const endless = `select(xpath("<a>${'<b/>'.repeat(30)}</a>", "${'//*['.repeat(9)}1${']'.repeat(9)}"))`
   await until('the deadline ends the search', async () =>
