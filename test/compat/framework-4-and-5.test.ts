@@ -1,7 +1,8 @@
 import t, { type Test } from 'tap'
 import { BytesClient } from '../../bench/client.js'
 import { SourceEventsResponse } from '../../src/wire/generated/dcb.js'
-import { decodeMessage } from '../../src/wire/index.js'
+import { Event } from '../../src/wire/generated/event.js'
+import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
@@ -105,34 +106,38 @@ t.test(
     const [version4, version5] = [await javaProject('framework'), await javaProject('framework5')]
     const nodes = new ClusterProcesses()
     t.teardown(() => nodes.remove())
-    // Each version has its own context, because the aggregate-based storage engine of version 5 cannot read the events of version 4.
     const properties = {
       'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
-      'axoniq.axonserver.autocluster.contexts': '_admin,four,five'
+      'axoniq.axonserver.autocluster.contexts': '_admin,default'
     }
     const { address } = await nodes.start('one', { properties })
     await nodes.settled('one')
     const programs = Object.entries({
-      four: counterProgram(version4, address, '4', 'four'),
-      five: counterProgram(version5, address, '5-by-aggregate', 'five')
+      4: counterProgram(version4, address, '4', 'default'),
+      5: counterProgram(version5, address, '5-by-aggregate', 'default')
     })
     t.teardown(() => Promise.all(programs.map(([, program]) => program.end(0))))
-    const project = (update: string) =>
-      Promise.all(
-        programs.map(async ([version, program]) => {
-          await until(
-            `version ${version} has stored an update`,
-            async () => {
-              const doneCount = program.output.match(/^done$/gm)?.length ?? 0
-              program.send(`${update} ${update}`)
-              await program.printed('done', doneCount + 1, DEADLINE_MS)
-              return program.output.includes(`confirmed ${update}`)
-            },
-            DEADLINE_MS
-          )
-          await t.resolves(program.printed(`projected ${update}`, 1, 60_000), `version ${version}, ${update}`)
-        })
-      )
+    const project = async (update: string) => {
+      await nodes.settled('one')
+      const client = new EventClient(address)
+      const data = Buffer.from(JSON.stringify({ counter: update, value: 0, update }))
+      // The aggregate-based storage engine of version 5 needs a revision.
+      const payload = { type: 'myelin.compat.counter.Counted', revision: '0.0.1', data }
+      const event = {
+        messageIdentifier: update,
+        aggregateIdentifier: update,
+        aggregateSequenceNumber: 0,
+        aggregateType: 'Counter',
+        timestamp: Date.now(),
+        payload,
+        metaData: {},
+        snapshot: false
+      }
+      await client.appendEncoded([encodeMessage(Event, event)]).finally(() => client.close())
+      for (const [version, program] of programs)
+        await t.resolves(program.printed(`projected ${update}`, 1, 60_000), `version ${version}, ${update}`)
+    }
+    await Promise.all(programs.map(([, program]) => program.printed('projecting', 1, DEADLINE_MS)))
     await project('before-the-restart')
     t.equal(await nodes.server('one').stop(), 0)
     await nodes.start('one', { properties })

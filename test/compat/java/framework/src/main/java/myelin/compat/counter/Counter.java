@@ -12,6 +12,7 @@ import org.axonframework.config.AggregateConfigurer;
 import org.axonframework.config.Configurer;
 import org.axonframework.config.DefaultConfigurer;
 import org.axonframework.eventhandling.EventHandler;
+import org.axonframework.eventhandling.TrackingEventProcessorConfiguration;
 import org.axonframework.eventhandling.tokenstore.inmemory.InMemoryTokenStore;
 import org.axonframework.eventsourcing.EventCountSnapshotTriggerDefinition;
 import org.axonframework.eventsourcing.EventSourcingHandler;
@@ -60,7 +61,11 @@ public class Counter {
         Configurer configurer = DefaultConfigurer.defaultConfiguration();
         if (arguments.length > 2) {
             server.setContext(arguments[2]);
-            configurer.eventProcessing().registerTokenStore(c -> new InMemoryTokenStore()).registerEventHandler(c -> new Projection());
+            configurer.eventProcessing()
+                    .registerTokenStore(c -> new InMemoryTokenStore())
+                    .registerTrackingEventProcessorConfiguration(c -> TrackingEventProcessorConfiguration.forSingleThreadedProcessing()
+                            .andInitialTrackingToken(source -> source.createTailToken()))
+                    .registerEventHandler(c -> new Projection());
         }
         CommandGateway commands = configurer
                 .registerComponent(AxonServerConfiguration.class, c -> server)
@@ -70,6 +75,7 @@ public class Counter {
                 .configureAggregate(AggregateConfigurer.defaultConfiguration(Counter.class)
                         .configureSnapshotTrigger(c -> new EventCountSnapshotTriggerDefinition(c.snapshotter(), 5)))
                 .start().commandGateway();
+        if (arguments.length > 2) System.out.println("projecting");
         for (Scanner input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
             Count command = new Count(input.next(), input.next());
             try {

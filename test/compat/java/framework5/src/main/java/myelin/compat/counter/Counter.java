@@ -56,6 +56,7 @@ public class Counter {
         }
         var application = configurer.start();
         var entities = application.getComponent(StateManager.class);
+        if (arguments.length > 2) System.out.println("projecting");
         for (var input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
             String id = input.next();
             String update = input.next();
