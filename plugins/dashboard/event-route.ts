@@ -1,9 +1,13 @@
+import { once } from 'node:events'
 import { ContextName, Type } from '../../src/api/index.js'
+import type { Reservation } from '../../src/kernel/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import type { ClusterReader } from './cluster-reader.js'
 import type { EventPage } from './state.js'
 
 const COUNT_MAX = 25
+/** A page is read in batches, of which the largest is one event of the default maximum size. */
+const READ_BYTES = 4 * 1024 * 1024
 const POSITION = { minimum: 0, maximum: Number.MAX_SAFE_INTEGER }
 
 /** Returns the route that serves pages of events to the event browser. */
@@ -36,9 +40,27 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
       }
     },
     errors: ['AXONIQ-1302', 'AXONIQ-1500', 'AXONIQ-6000', 'AXONIQ-9000'],
-    handle: async ({ context, query: { aggregate, from, since, count = COUNT_MAX } }) => ({
+    handle: async ({ context, memory, signal, query: { aggregate, from, since, count = COUNT_MAX } }) => ({
       headers: { 'Cache-Control': 'no-store' },
-      json: await reader.events({ context, aggregate: aggregate || undefined, from, sinceMs: since, count })
+      json: await whileBorrowing(memory, signal, () =>
+        reader.events({ context, aggregate: aggregate || undefined, from, sinceMs: since, count })
+      )
     })
   })
+}
+
+/** Runs a read once its memory is available, so that thousands of requests do not all hold an event at once. */
+async function whileBorrowing<T>(
+  memory: Reservation,
+  signal: AbortSignal,
+  read: () => Promise<T>
+): Promise<T> {
+  const granted = new EventTarget()
+  const loan = memory.borrow(READ_BYTES, () => granted.dispatchEvent(new Event('granted')))
+  try {
+    if (!loan.isGranted) await once(granted, 'granted', { signal })
+    return await read()
+  } finally {
+    loan.repay()
+  }
 }

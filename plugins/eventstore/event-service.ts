@@ -36,9 +36,6 @@ const decodeGetAggregateSnapshotsRequest = requestDecoder(
   GetAggregateSnapshotsRequest
 )
 
-const SNAPSHOTS_PER_READ = 16
-/** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
-const SMALL_SNAPSHOT_BYTES = 32 * 1024
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 
 /** Creates the gRPC service `io.axoniq.axonserver.grpc.event.EventStore`. */
@@ -60,11 +57,18 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
       return SUCCESS_CONFIRMATION
     }),
-    flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
-      aggregateEvents(store(call), request, call)
+    flowControlledMethod(
+      `${SERVICE}/ListAggregateEvents`,
+      'LIST_EVENTS',
+      { ...options, snapshotsIn: 'firstBatch' },
+      (request, call) => aggregateEvents(store(call), request, call)
     ),
-    flowControlledMethod(`${SERVICE}/ListAggregateSnapshots`, 'LIST_SNAPSHOTS', options, (request, call) =>
-      store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
+    flowControlledMethod(
+      `${SERVICE}/ListAggregateSnapshots`,
+      'LIST_SNAPSHOTS',
+      { ...options, snapshotsIn: 'everyBatch' },
+      (request, call) =>
+        store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
     ),
     {
       path: `${SERVICE}/ListEvents`,
@@ -100,22 +104,16 @@ function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall)
   return store.stats.aggregateReads.measureStream(events)
 }
 
-/** Reads snapshots in batches. Snapshots are never removed, so an aggregate may have more of them than fit in memory. */
+/** Reads one snapshot at a time, because the size of the next one is unknown. */
 async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
   const { aggregateId, initialSequence, maxSequence, maxResults } =
     decodeGetAggregateSnapshotsRequest(request)
   let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
-  let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY
-  let count = 1
-  while (remaining > 0) {
-    const limit = Math.min(remaining, count)
-    const snapshots = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, limit)
-    if (snapshots.length > 0) yield snapshots
-    const oldest = snapshots.at(-1)
-    if (oldest === undefined || snapshots.length < limit) return
-    count = snapshots.every(({ length }) => length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
-    remaining -= snapshots.length
-    to = scanEvent(oldest).sequenceNumber - 1
+  for (let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY; remaining > 0; remaining--) {
+    const [snapshot] = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, 1)
+    if (snapshot === undefined) return
+    to = scanEvent(snapshot).sequenceNumber - 1
+    yield [snapshot]
   }
 }
 

@@ -9,6 +9,8 @@ export interface FlowControlOptions {
   readonly messageBytesMax: number
   /** Returns how many bytes of memory the parsed request holds until its response completes. May be omitted if that is negligible. */
   readonly heldBytes?: (request: Buffer) => number
+  /** Where the response may have a snapshot. Its size is unknown until it has been read, so that batch borrows for the largest message. */
+  readonly snapshotsIn?: 'firstBatch' | 'everyBatch'
   /** Whether the client may pause indefinitely. */
   readonly isEndless?: boolean
 }
@@ -59,13 +61,14 @@ export class FlowControlledStream implements StreamListener {
   }
 
   async #send(request: Buffer): Promise<void> {
-    const { heldBytes, messageBytesMax } = this.options
+    const { heldBytes, messageBytesMax, snapshotsIn } = this.options
     admit(this.call.memory, heldBytes?.(request))
     const batches = this.respond(request)[Symbol.asyncIterator]()
     try {
-      let outcome: Outcome = 'sent'
+      const batchBytes = snapshotsIn === 'everyBatch' ? messageBytesMax : BATCH_BYTES
+      let outcome: Outcome = snapshotsIn === undefined ? 'sent' : 'largeFollows'
       while (outcome !== 'over')
-        outcome = await this.#sendBatch(batches, outcome === 'sent' ? BATCH_BYTES : messageBytesMax)
+        outcome = await this.#sendBatch(batches, outcome === 'sent' ? batchBytes : messageBytesMax)
     } finally {
       await batches.return?.()
     }

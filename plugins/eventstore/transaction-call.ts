@@ -5,6 +5,9 @@ import { overloadError, type ServerError } from '../../src/wire/index.js'
 /** The minimum memory charged for an event, even an empty one. */
 export const EVENT_MEMORY_BYTES_MIN = 128
 
+/** A commit copies the transaction into a log entry. That cannot be refused, so its memory is reserved from the start. */
+const COPIES = 2
+
 /** A transaction that a client is sending. */
 export interface IncomingTransaction<Result> {
   /** The memory that the transaction holds, in bytes. */
@@ -31,7 +34,8 @@ export class TransactionCall<Result> implements StreamListener {
   onMessage(message: Buffer): void {
     const { transaction } = this
     if (transaction === undefined) return
-    const refusal = transaction.add(message) ?? this.#reserve(transaction.heldBytes - this.#memory.amount)
+    const refusal =
+      transaction.add(message) ?? this.#reserve(COPIES * transaction.heldBytes - this.#memory.amount)
     if (refusal === undefined) return
     this.onCancel()
     this.call.fail(refusal)

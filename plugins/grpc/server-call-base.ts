@@ -21,6 +21,7 @@ import {
 } from '../../src/wire/index.js'
 import type { CallerRegistry } from './caller-registry.js'
 import type { MethodCounters } from './method-table.js'
+import { requestBytesMaxOf } from './request-size.js'
 
 export interface ServerCallOptions {
   readonly log: Logger
@@ -29,9 +30,6 @@ export interface ServerCallOptions {
   readonly access?: AccessGate | undefined
   readonly callers: CallerRegistry
 }
-
-/** Maximum message size, before and after decompression, for a method that requires no token. */
-const ANONYMOUS_MESSAGE_BYTES_MAX = 12 * 1024
 
 export type MethodInfo = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
 
@@ -82,7 +80,8 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
   /** Authorizes the caller and checks the context before any message is read, then hands the call to the service. */
   open(): void {
     this.memory.onEvict(reason => this.#evict(reason))
-    if (this.subject.operation === 'OPEN') this.call.limitMessages(ANONYMOUS_MESSAGE_BYTES_MAX)
+    const bytesMax = requestBytesMaxOf(this.subject)
+    if (bytesMax !== undefined) this.call.limitMessages(bytesMax)
     try {
       const identity = this.#identify()
       if (identity instanceof Promise) this.#admitLater(identity)
@@ -138,6 +137,7 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     this.#close()
     if (status !== GrpcStatus.OK) this.counters.errors++
     this.call.finish(status, description, errorCode)
+    detachFromService(this.call)
   }
 
   /** Fails the call for a reason that did not originate in the service, then notifies the service. */
@@ -217,6 +217,14 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     this.#isEnded = true
     this.counters.active--
   }
+}
+
+/**
+ * The transport keeps an ended call until the client has read its response. The call's eviction listener would keep the service's state
+ * alive for just as long, including the request, which is no longer charged.
+ */
+function detachFromService(call: TransportCall): void {
+  call.memory.onEvict(() => call.evict())
 }
 
 function readContext(metadata: CallMetadata): string {

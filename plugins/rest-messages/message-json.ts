@@ -1,7 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { parse } from 'lossless-json'
 import type { Infer } from '../../src/api/index.js'
-import { reasonOf } from '../../src/kernel/index.js'
 import { Command, type CommandResponse } from '../../src/wire/generated/command.js'
 import {
   type ProcessingInstruction,
@@ -11,7 +9,6 @@ import {
 import { Event } from '../../src/wire/generated/event.js'
 import { QueryRequest } from '../../src/wire/generated/query.js'
 import {
-  BadRequest,
   type Codec,
   decodeMessage,
   ENTRIES_MAX,
@@ -24,25 +21,23 @@ import {
 import { REST_CLIENT } from './methods.js'
 import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
-/** A message parsed by `parseLossless`. Large integers in its metadata are exact, whereas `JSON.parse` would round them. */
+/** A message parsed by `parseLossless`. The numbers in its metadata are text, because `JSON.parse` would round large integers. */
 export interface LosslessMessage {
-  readonly metaData?: object
+  readonly metaData?: Readonly<Record<string, string>>
 }
 
 /** Field numbers of `meta_data`. Use `event` for events, and `message` for commands, queries and their responses. */
 const META_DATA = { event: 7, message: 5 }
 const QUERY_TIMEOUT_MS = 15_000
 
-/** Reparses a validated body so that integers of up to 64 bits become `bigint`s. Rejects duplicate keys whose values differ. */
+/** Matches a string or a number in valid JSON. */
+const STRING_OR_NUMBER = /("[^"\\]*(?:\\.[^"\\]*)*")|(-?\d[\d.eE+-]*)/g
+
+/** Reparses a validated body so that each number becomes its source text. */
 export function parseLossless<Body = LosslessMessage>(text: string): Body {
-  try {
-    return parse(text, null, number => {
-      const isInt64 = /^-?\d{1,19}$/.test(number) && BigInt.asIntN(64, BigInt(number)) === BigInt(number)
-      return isInt64 ? BigInt(number) : Number(number)
-    }) as Body
-  } catch (error) {
-    throw new BadRequest(`The request body is not valid JSON: ${reasonOf(error)}`)
-  }
+  return JSON.parse(
+    text.replace(STRING_OR_NUMBER, (_, string?: string, number?: string) => string ?? `"${number}"`)
+  )
 }
 
 /** Clamps to the safe integer range, because clients send `Long.MAX_VALUE` to mean "no limit". */
@@ -50,7 +45,7 @@ export function clampInteger(value: number): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value))
 }
 
-/** Encodes a validated JSON event as an `Event` message. The metadata comes from `exact`, and `nowMs` is the default timestamp. */
+/** Encodes a validated JSON event as an `Event` message. Numbers in the metadata come from `exact`, and `nowMs` is the default timestamp. */
 export function encodeEvent(json: Infer<typeof EventJson>, exact: LosslessMessage, nowMs: number): Buffer {
   const event = encodeMessage(Event, {
     ...commonFields(json, nowMs),
@@ -59,7 +54,7 @@ export function encodeEvent(json: Infer<typeof EventJson>, exact: LosslessMessag
     aggregateType: json.aggregateType ?? '',
     snapshot: false
   })
-  return withMetaData(event, META_DATA.event, exact)
+  return withMetaData(event, META_DATA.event, json, exact)
 }
 
 /** Like `encodeEvent`, for a `Command` message. */
@@ -74,7 +69,7 @@ export function encodeCommand(
     name: json.name,
     processingInstructions: [instruction(ProcessingKey.ROUTING_KEY, json.routingKey)]
   })
-  return withMetaData(command, META_DATA.message, exact)
+  return withMetaData(command, META_DATA.message, json, exact)
 }
 
 /** Like `encodeEvent`, for a `QueryRequest` message. */
@@ -90,7 +85,7 @@ export function encodeQuery(json: Infer<typeof QueryJson>, exact: LosslessMessag
       instruction(ProcessingKey.PRIORITY, clampInteger(json.priority ?? 0))
     ]
   })
-  return withMetaData(query, META_DATA.message, exact)
+  return withMetaData(query, META_DATA.message, json, exact)
 }
 
 /** Converts an encoded `Event` to the input of `jsonChunks`. */
@@ -138,9 +133,21 @@ function commonFields({ messageIdentifier, timestamp, payload }: MessageJson, no
   }
 }
 
-function withMetaData(message: Buffer, field: number, { metaData }: LosslessMessage): Buffer {
-  const scalars = Object.entries<TypedValue>({ ...metaData }).filter(([, value]) => typeof value !== 'object')
+function withMetaData(message: Buffer, field: number, json: MessageJson, exact: LosslessMessage): Buffer {
+  const metaData = (json.metaData ?? {}) as Record<string, TypedValue>
+  const scalars: [string, TypedValue][] = []
+  for (const key of Object.keys(metaData)) {
+    const value = metaData[key] as TypedValue
+    if (typeof value === 'number') scalars.push([key, exactNumber(exact.metaData![key]!)])
+    else if (typeof value !== 'object') scalars.push([key, value])
+  }
   return Buffer.concat([message, encodeTypedMap(field, scalars)])
+}
+
+/** An integer of up to 64 bits becomes a `bigint`, and any other number a double. */
+function exactNumber(text: string): bigint | number {
+  const integer = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined
+  return integer !== undefined && BigInt.asIntN(64, integer) === integer ? integer : Number(text)
 }
 
 function serializedObject(json: MessageJson['payload']): SerializedObject | undefined {

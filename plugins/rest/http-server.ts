@@ -130,6 +130,7 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
   const { guard, allowedHosts = [], clock = systemClock, limitMeters } = options
   const limits = new RequestLimits(clock, limitMeters)
   limits.limitPipelining(app.server)
+  app.addHook('onRequest', ({ socket }, _reply, done) => limits.pace(socket, done))
   if (guard === undefined) {
     // Without access control, all requests are allowed except those that a cross-origin page sends from a user's browser.
     app.addHook('onRequest', async request => {

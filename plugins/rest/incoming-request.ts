@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Reservation } from '../../src/kernel/index.js'
 import { BadRequest, type CallRights, type HttpRequest, type HttpRoute } from '../../src/wire/index.js'
+import { checkJsonValues } from './json-limits.js'
 
 /** A request before it reaches its route's handler. The guard, the audit log and validation all use this form. */
 export interface IncomingRequest {
@@ -48,8 +49,8 @@ export function isBrowser({ headers }: Pick<HttpRequest, 'headers'>): boolean {
   return String(headers.accept).startsWith('text/html')
 }
 
-/** Parses the body as JSON. Throws a `BadRequest` if it is missing, malformed, or of another media type. */
-export function parseJsonBody({ body, headers }: IncomingRequest): unknown {
+/** Parses the body as JSON. Throws a `BadRequest` if it is missing, malformed, too complex, or of another media type. */
+export function parseJsonBody({ body, headers, route }: IncomingRequest): unknown {
   if (!body) throw new BadRequest('The request body is missing: send a JSON object')
   const type = headers['content-type'] ?? ''
   if (!JSON_TYPE.test(type))
@@ -57,6 +58,7 @@ export function parseJsonBody({ body, headers }: IncomingRequest): unknown {
       `Unsupported content type "${type}": send JSON with Content-Type: application/json`,
       415
     )
+  checkJsonValues(body, route?.operation)
   try {
     return JSON.parse(body)
   } catch (error) {

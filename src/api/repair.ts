@@ -43,7 +43,7 @@ export type ScrubStatus = Infer<typeof ScrubStatus>
 export const RepairBody = Type.Object(
   {
     context: ContextName,
-    from: Type.Optional(Type.String()),
+    from: Type.Optional(Type.String({ maxLength: 4096 })),
     acceptLoss: Type.Optional(Type.Boolean()),
     forgetFolders: Type.Optional(Type.Boolean())
   },

@@ -10,6 +10,7 @@ import {
   KeyedQueue,
   ManualClock,
   Mutex,
+  Pacer,
   Semaphore,
   SingleFlight,
   sleep,
@@ -549,4 +550,20 @@ t.test('InFlight.idle waits for failing operations, and for those that start mea
   t.notOk(isIdle, 'the second operation is still in progress')
   settle[1]!()
   await idle
+})
+
+t.test('Pacer spreads a burst over event loop iterations, in order', async t => {
+  const pacer = new Pacer(4)
+  const done: number[] = []
+  for (let i = 0; i < 5; i++)
+    pacer.run(() => {
+      pacer.spend(2)
+      done.push(i)
+    })
+  t.same(done, [0, 1])
+  await tick()
+  t.same(done, [0, 1, 2, 3])
+  await tick()
+  t.same(done, [0, 1, 2, 3, 4])
+  t.notOk(pacer.isExhausted)
 })

@@ -34,8 +34,8 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
   const reading = { ...options, heldBytes: estimateQueryMemoryBytes }
-  const sourceMethod = (path: string, respond: typeof source) =>
-    flowControlledMethod(path, 'LIST_EVENTS', reading, (request, call) =>
+  const sourceMethod = (path: string, respond: typeof source, flow: FlowControlOptions = reading) =>
+    flowControlledMethod(path, 'LIST_EVENTS', flow, (request, call) =>
       store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
     )
   const changeMethod = (name: string, change: (request: Buffer, call: ServerCall) => Promise<void>) =>
@@ -62,7 +62,10 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
     sourceMethod(`${SERVICE}/Source`, source),
-    sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, sourceFromSnapshot),
+    sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, sourceFromSnapshot, {
+      ...reading,
+      snapshotsIn: 'firstBatch'
+    }),
     {
       path: `${SERVICE}/Stream`,
       operation: 'LIST_EVENTS',

@@ -33,8 +33,11 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       await store(call).feature(keyedSnapshotFeature).delete(key, to)
       return EMPTY
     }),
-    flowControlledMethod(`${SERVICE}/List`, 'LIST_SNAPSHOTS', options, (request, call) =>
-      store(call).stats.snapshotReads.measureStream(list(store(call), request))
+    flowControlledMethod(
+      `${SERVICE}/List`,
+      'LIST_SNAPSHOTS',
+      { ...options, snapshotsIn: 'everyBatch' },
+      (request, call) => store(call).stats.snapshotReads.measureStream(list(store(call), request))
     ),
     replicaMethod(
       `${SERVICE}/GetLast`,
@@ -47,9 +50,8 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
 
 async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
   const { key, second: from, third: to } = readSnapshotRequest(request)
-  // Yield one snapshot at a time to bound memory, because each response contains a copy of the key.
-  for await (const snapshots of store.feature(keyedSnapshotFeature).list(key, from, to))
-    for (const snapshot of snapshots) yield [encodeSnapshotResponse(key, snapshot)]
+  for await (const snapshot of store.feature(keyedSnapshotFeature).list(key, from, to))
+    yield [encodeSnapshotResponse(key, snapshot)]
 }
 
 async function last(store: ContextStore, request: Buffer): Promise<Buffer> {

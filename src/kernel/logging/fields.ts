@@ -27,8 +27,8 @@ function sanitizeValue(value: unknown): unknown {
 /** Replaces control characters with `_` and truncates long text, so that values from requests cannot forge log lines. */
 export function sanitizeText(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: matching control characters is the point
-  const line = text.replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, '_')
-  return line.length > VALUE_LENGTH_MAX ? `${line.slice(0, VALUE_LENGTH_MAX)}...` : line
+  const line = text.slice(0, VALUE_LENGTH_MAX).replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, '_')
+  return text.length > VALUE_LENGTH_MAX ? `${line}...` : line
 }
 
 const CAUSES_MAX = 5

@@ -34,10 +34,11 @@ export function unaryMethod(
     kind: 'unary',
     path,
     handle(request, call) {
-      if (!call.memory.fits(request.length)) throw overloadError(call.memory, request.length)
+      const requestBytes = REQUEST_COPIES * request.length
+      if (!call.memory.fits(requestBytes)) throw overloadError(call.memory, requestBytes)
       const memory = call.memory.fork()
       // The call's own reservation closes when the client cancels, but the handler still refers to the call.
-      memory.charge(request.length + HANDLER_BYTES)
+      memory.charge(requestBytes + HANDLER_BYTES)
       let loan: Loan | undefined
       const release = () => {
         loan?.repay()
@@ -53,6 +54,8 @@ export function unaryMethod(
 
 /** Estimated memory of a running handler. */
 const HANDLER_BYTES = 1024
+/** A handler also holds the request in decoded form, or in a log entry. */
+const REQUEST_COPIES = 2
 
 async function respond(
   handler: UnaryHandler,

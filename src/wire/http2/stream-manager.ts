@@ -30,7 +30,7 @@ const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
 /** Number of streams remembered after the client closes them. A frame on one is an error; on other closed streams it is ignored. */
 const ENDED_MAX = 32
 /** Estimated memory of an open stream and its call, excluding the headers. */
-const STREAM_BYTES = 2048
+const STREAM_BYTES = 5 * 1024
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
 export class StreamManager implements Http2StreamOwner {

@@ -1,8 +1,9 @@
-import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { FieldReader, lengthDelimitedTag, readRepeated } from './field-reader.js'
+import { FieldWriter, fieldBytes } from './field-writer.js'
 import { MapEntries } from './map-entries.js'
 import { VALUE_TAGS } from './meta-data-scan.js'
 import { isText } from './validation.js'
+import { writeBigVarint, writeVarint } from './varint.js'
 
 /**
  * The value of a `MetaDataValue` or a `QueryValue`; the two messages have the same fields. Doubles are `number` and integers are `bigint`.
@@ -147,27 +148,39 @@ export class TypedValueReader {
 
 /** Encodes a repeated field of typed values. The caller concatenates the result with the message's other fields. */
 export function encodeTypedList(field: number, values: Iterable<TypedValue>): Uint8Array {
-  const writer = new BinaryWriter()
-  for (const value of values) writeValue(writer, field, value)
+  const writer = new FieldWriter(0)
+  for (const value of values) writer.field(lengthDelimitedTag(field), encodeValue(value))
   return writer.finish()
 }
 
 /** Encodes a map field of typed values. The caller concatenates the result with the message's other fields. */
 export function encodeTypedMap(field: number, entries: Iterable<readonly [string, TypedValue]>): Uint8Array {
-  const writer = new BinaryWriter()
-  for (const [key, value] of entries) {
-    writer.uint32(lengthDelimitedTag(field)).fork().uint32(lengthDelimitedTag(ENTRY.key)).string(key)
-    writeValue(writer, ENTRY.value, value)
-    writer.join()
+  const writer = new FieldWriter(0)
+  for (const [name, typed] of entries) {
+    const key = Buffer.from(name)
+    const value = encodeValue(typed)
+    writer.head(lengthDelimitedTag(field), fieldBytes(key.length) + fieldBytes(value.length))
+    writer.field(lengthDelimitedTag(ENTRY.key), key)
+    writer.field(lengthDelimitedTag(ENTRY.value), value)
   }
   return writer.finish()
 }
 
-function writeValue(writer: BinaryWriter, field: number, value: TypedValue): void {
-  writer.uint32(lengthDelimitedTag(field)).fork()
-  if (typeof value === 'string') writer.uint32(VALUE_TAGS.text).string(value)
-  else if (typeof value === 'bigint') writer.uint32(VALUE_TAGS.number).sint64(value)
-  else if (typeof value === 'boolean') writer.uint32(VALUE_TAGS.boolean).bool(value)
-  else if (typeof value === 'number') writer.uint32(VALUE_TAGS.double).double(value)
-  writer.join()
+function encodeValue(value: TypedValue): Buffer {
+  if (value === null) return Buffer.alloc(0)
+  if (typeof value === 'boolean') return Buffer.from([VALUE_TAGS.boolean, Number(value)])
+  if (typeof value === 'string') return wrapText(value)
+  const bytes = Buffer.allocUnsafe(11)
+  bytes[0] = typeof value === 'number' ? VALUE_TAGS.double : VALUE_TAGS.number
+  if (typeof value === 'number') return bytes.subarray(0, bytes.writeDoubleLE(value, 1))
+  // An sint64 is ZigZag-encoded.
+  return bytes.subarray(0, writeBigVarint(bytes, (value << 1n) ^ (value >> 63n), 1))
+}
+
+function wrapText(text: string): Buffer {
+  const length = Buffer.byteLength(text)
+  const bytes = Buffer.allocUnsafe(fieldBytes(length))
+  bytes[0] = VALUE_TAGS.text
+  bytes.write(text, writeVarint(bytes, length, 1))
+  return bytes
 }

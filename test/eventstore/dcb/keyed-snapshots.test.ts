@@ -11,8 +11,8 @@ t.test('keyed snapshots behave like a sorted map, across checkpoints and a trans
   const key = Buffer.from('key')
   const list = async ({ store }: Member, from = -(2n ** 63n), to = 2n ** 63n - 1n) => {
     const found: string[] = []
-    for await (const some of store.feature(keyedSnapshotFeature).list(key, from, to))
-      found.push(...some.map(({ sequence, snapshot }) => `${sequence}:${snapshot[1]}`))
+    for await (const { sequence, snapshot } of store.feature(keyedSnapshotFeature).list(key, from, to))
+      found.push(`${sequence}:${snapshot[1]}`)
     return found.join()
   }
   const random = new SeededRandom(1)

@@ -1,3 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { listStreamMethod } from '../../../src/wire/grpc/index.js'
@@ -199,4 +202,28 @@ t.test('rejects and counts connections over the limit', async t => {
   await new Promise(resolve => third.on('close', resolve))
   await eventually(() => server.connections.dropped === 1, 'the rejected connection was counted')
   t.equal(server.connections.open, 2)
+})
+
+t.test('an ended call does not retain its request while the response is unread', async t => {
+  let received: WeakRef<Buffer> | undefined
+  const server = await serve(t, [
+    {
+      kind: 'unary',
+      path: '/test.Service/Large',
+      handle(message, call) {
+        received = new WeakRef(message)
+        call.onCancel(() => message.fill(0))
+        call.reply(Buffer.alloc(1_000_000))
+      }
+    }
+  ])
+  const stream = request(connect(t, server.port), '/test.Service/Large')
+  stream.pause()
+  stream.end(frame(Buffer.alloc(100_000)))
+  await eventually(() => received !== undefined, 'the call was handled')
+  await setImmediate()
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc()')
+  t.ok(received!.deref() === undefined)
+  stream.destroy()
 })

@@ -89,13 +89,7 @@ export class AggregateApi {
     const { aggregateId, maxSequence } = request
     const to = maxSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
     let from = Math.max(0, request.initialSequence)
-    if (request.allowSnapshots && from === 0) {
-      const snapshot = await this.deps.snapshots.newest(aggregateId, to)
-      if (snapshot !== undefined) {
-        yield [withSnapshotFlag(snapshot.event)]
-        from = snapshot.sequenceNumber + 1
-      }
-    }
+    if (request.allowSnapshots && from === 0) from = yield* this.#newestSnapshot(aggregateId, to)
     // Read `classicEnd` before the classic events. Otherwise, if the context were converted to DCB during the read, the last classic events
     // would be skipped.
     const { classicEnd } = this.state.current
@@ -115,6 +109,19 @@ export class AggregateApi {
       if (found.length > 0) from = found.at(-1)!.token + 1
       yield found.map(({ event }) => event)
     }
+  }
+
+  /**
+   * Yields the newest snapshot, if there is one, and returns the sequence number of the next event. A suspended generator keeps all its
+   * variables alive, so inlining this would retain two copies of the snapshot until the client has read the last event.
+   */
+  async *#newestSnapshot(aggregateId: string, to: number): AsyncGenerator<Buffer[], number> {
+    const snapshot = await this.deps.snapshots
+      .newest(aggregateId, to)
+      .then(stored => stored && { ...stored, event: withSnapshotFlag(stored.event) })
+    if (snapshot === undefined) return 0
+    yield [snapshot.event]
+    return snapshot.sequenceNumber + 1
   }
 
   /** Yields an aggregate's events in a DCB context, starting at `fromToken`. Each event comes with its token, for looking up its tags. */

@@ -8,9 +8,6 @@ import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-sna
 import { type KeyedSnapshot, KeyedSnapshotKeyKind, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOT = messageSchema('event.dcb.Snapshot')
-const SNAPSHOTS_PER_READ = 16
-/** Once a snapshot larger than this has been read, the next batch is limited to one snapshot. */
-const SMALL_SNAPSHOT_BYTES = 32 * 1024
 
 export interface KeyedSnapshotDeps {
   readonly dcb: { requireActive(): void }
@@ -50,19 +47,17 @@ export class KeyedSnapshotApi {
     return this.state.read(state => state.newest(hashSnapshotKey(key)))
   }
 
-  /** Yields the snapshots with `from` ≤ sequence < `to` in batches, in descending order (List). */
-  async *list(key: Buffer, from: bigint, to: bigint): AsyncGenerator<KeyedSnapshot[]> {
+  /** Yields the snapshots with `from` ≤ sequence < `to` in descending order (List). Reads one at a time, because any may be large. */
+  async *list(key: Buffer, from: bigint, to: bigint): AsyncGenerator<KeyedSnapshot> {
     const newest = await this.last(key)
     if (newest === undefined) return
-    if (from <= newest.sequence && newest.sequence < to) yield [newest]
-    let limit = 1
+    if (from <= newest.sequence && newest.sequence < to) yield newest
     for (let below = newest.sequence < to ? newest.sequence : to; from < below; ) {
-      const range = { from, to: below, limit }
-      const older = await this.state.read(state => state.older(hashSnapshotKey(key), range))
-      if (older.length > 0) yield older
-      if (older.length < limit) return
-      limit = older.every(({ snapshot }) => snapshot.length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
-      below = older.at(-1)!.sequence
+      const range = { from, to: below, limit: 1 }
+      const [older] = await this.state.read(state => state.older(hashSnapshotKey(key), range))
+      if (older === undefined) return
+      yield older
+      below = older.sequence
     }
   }
 

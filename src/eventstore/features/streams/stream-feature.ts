@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { token } from '../../../kernel/index.js'
 import type {
   InitializationProperties,
@@ -169,7 +170,7 @@ export class StreamApi {
   }
 
   #warnIfDifferent(id: string, stored: StreamDefinition, requested: StreamDefinition): void {
-    if (serializeSelection(stored) === serializeSelection(requested)) return
+    if (isSameSelection(stored, requested)) return
     this.store.options.log.warn(
       { context: this.store.name, stream: id },
       'a client requested a different filter or sequencing policy for an existing persistent stream. The stream was not changed; delete it or use another stream id'
@@ -182,6 +183,10 @@ function positionBefore(token: number): number {
   return Math.max(token, 0) - 1
 }
 
+function isSameSelection(a: StreamDefinition, b: StreamDefinition): boolean {
+  return a.policy === b.policy && a.filter === b.filter && isDeepStrictEqual(a.parameters, b.parameters)
+}
+
 function serializeSelection({ policy, parameters, filter }: StreamDefinition): string {
   return JSON.stringify([policy, parameters, filter])
 }
@@ -190,7 +195,10 @@ function checkDefinition(definition: StreamDefinition): void {
   checkName('name', definition.name)
   if (definition.parameters.length > PARAMETERS_MAX)
     throw invalidRequestError(`A sequencing policy may have at most ${PARAMETERS_MAX} parameters`)
-  if (serializeSelection(definition).length > DEFINITION_LENGTH_MAX)
+  // Escaping can make the text six times as long, so check it before it is serialized too.
+  const { policy, parameters, filter } = definition
+  const length = parameters.reduce((sum, parameter) => sum + parameter.length, policy.length + filter.length)
+  if (length > DEFINITION_LENGTH_MAX || serializeSelection(definition).length > DEFINITION_LENGTH_MAX)
     throw invalidRequestError(
       `The filter and sequencing policy of a persistent stream may have at most ${DEFINITION_LENGTH_MAX} characters in total`
     )

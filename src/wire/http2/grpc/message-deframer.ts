@@ -1,5 +1,5 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
-import type { Reservation } from '../../../kernel/index.js'
+import { Pacer, type Reservation } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { GrpcStatusError } from './grpc-status-error.js'
@@ -22,6 +22,8 @@ const COMPRESSED_FLAG = 1
 const JOINED_BYTES_MAX = 8 * 1024
 /** A call may always buffer this much, so that a long-lived stream does not fail because TCP happened to split a small message. */
 const TOLERATED_BYTES = 16 * 1024
+/** Counts decompressed bytes. One read from a socket can expand a thousandfold. All calls share this, as they share the event loop. */
+const decompression = new Pacer(4 * 1024 * 1024)
 
 /**
  * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2). Where possible, a message is a view of the input
@@ -37,6 +39,8 @@ export class MessageDeframer {
   #countedBytes = 0
   #neededBytes = PREFIX_BYTES
   #isPaused = false
+  /** Whether the next message is compressed, and waits for a later event loop iteration. */
+  #isDeferred = false
   #isUnauthenticated = false
   #hasEnded = false
   #isDone = false
@@ -159,11 +163,16 @@ export class MessageDeframer {
       this.#isDelivering = false
     }
     this.#chargeBuffered()
-    if (this.#hasEnded && !this.#isPaused && !this.#isDone) this.#finish()
+    if (this.#hasEnded && !this.#isPaused && !this.#isDeferred && !this.#isDone) this.#finish()
   }
 
   #deliverMessages(): void {
-    while (!this.#isPaused && !this.#isDone && this.#bufferedBytes >= this.#neededBytes) {
+    while (
+      !this.#isPaused &&
+      !this.#isDeferred &&
+      !this.#isDone &&
+      this.#bufferedBytes >= this.#neededBytes
+    ) {
       const bytes = this.#front()
       this.#releaseMessage(this.#neededBytes)
       const end = this.#deframe(bytes, 0, bytes.length)
@@ -206,10 +215,22 @@ export class MessageDeframer {
         this.#neededBytes = PREFIX_BYTES + length
         return offset
       }
+      if (bytes[offset] === COMPRESSED_FLAG && decompression.isExhausted) {
+        this.#defer()
+        return offset
+      }
       this.#emit(bytes[offset]!, bytes.subarray(offset + PREFIX_BYTES, end))
       offset = end
     }
     return offset
+  }
+
+  #defer(): void {
+    this.#isDeferred = true
+    decompression.run(() => {
+      this.#isDeferred = false
+      this.#deliver()
+    })
   }
 
   #emit(flag: number, body: Buffer): void {
@@ -275,8 +296,11 @@ function decompress(body: Buffer, encoding: string, bytesMax: number): Buffer {
     throw new GrpcStatusError(GrpcStatus.UNIMPLEMENTED, `Message encoding "${encoding}" is not supported`)
   }
   try {
-    return decompressor(body, { maxOutputLength: bytesMax })
+    const message = decompressor(body, { maxOutputLength: bytesMax })
+    decompression.spend(body.length + message.length)
+    return message
   } catch (error) {
+    decompression.spend(bytesMax)
     if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') {
       throw new GrpcStatusError(
         GrpcStatus.RESOURCE_EXHAUSTED,

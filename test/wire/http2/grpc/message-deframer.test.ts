@@ -1,4 +1,6 @@
 import assert from 'node:assert'
+import { setImmediate } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
 import { unlimitedReservation } from '../../../../src/kernel/index.js'
@@ -110,4 +112,21 @@ t.test('random bytes yield messages followed by exactly one error or completion'
   )
   t.pass('for all inputs')
   t.end()
+})
+
+t.test('spreads decompression over event loop iterations, and keeps the order of the messages', async t => {
+  const sink = new Sink()
+  const large = (fill: number) => frame(gzipSync(Buffer.alloc(3_000_000, fill))).fill(1, 0, 1)
+  feed(
+    new MessageDeframer(sink, { messageBytesMax: 4_000_000 }, 'gzip', unlimitedReservation()),
+    Buffer.concat([large(1), large(2), large(3), frame(Buffer.of(4)), large(5), large(6)]),
+    [1000]
+  )
+  t.equal(sink.messages.length, 2)
+  while (sink.ends + sink.faults.length === 0) await setImmediate()
+  t.same(
+    sink.messages.map(([first]) => first),
+    [1, 2, 3, 4, 5, 6]
+  )
+  t.same([sink.ends, sink.faults], [1, []])
 })
