@@ -40,7 +40,7 @@ export class RawConnection {
   isClosed = false
   readonly ready: Promise<void>
   readonly #socket: Socket
-  readonly #open = new Map<number, () => void>()
+  readonly #open = new Map<number, (trailers?: Buffer) => void>()
   #nextStreamId = 1
   #windowBytes = 65_535
   #streamWindowBytes = 65_535
@@ -65,8 +65,8 @@ export class RawConnection {
     this.#socket.write(Buffer.concat([preface, frame(frameTypes.settings, 0, 0, this.#settings())]))
   }
 
-  /** Starts a call and returns its stream id. `ended` is called once, when the call ends or the connection closes. */
-  call(path: string, headers: Readonly<Record<string, string>>, ended: () => void): number {
+  /** Starts a call and returns its stream id. `ended` is called once when the call or the connection ends, with the encoded trailers if there are any. */
+  call(path: string, headers: Readonly<Record<string, string>>, ended: (trailers?: Buffer) => void): number {
     const id = this.#nextStreamId
     this.#nextStreamId += 2
     const block = headerBlock({ ':method': 'POST', ':scheme': 'http', ':path': path, ...headers })
@@ -157,7 +157,7 @@ export class RawConnection {
     if (type === frameTypes.reset) this.resets++
     const isEnd = type === frameTypes.headers && (flags & endStream) !== 0
     if (isEnd) this.completed++
-    if (isEnd || type === frameTypes.reset) this.#ended(id)
+    if (isEnd || type === frameTypes.reset) this.#ended(id, isEnd ? payload : undefined)
   }
 
   #onSettings(settings: Buffer): void {
@@ -180,11 +180,11 @@ export class RawConnection {
     this.send(frame(frameTypes.windowUpdate, 0, id, payload))
   }
 
-  #ended(id: number): void {
+  #ended(id: number, trailers?: Buffer): void {
     const ended = this.#open.get(id)
     this.#open.delete(id)
     this.#extraBytes.delete(id)
-    ended?.()
+    ended?.(trailers)
   }
 }
 

@@ -1,0 +1,62 @@
+import { OPERATIONS, type Operation } from '../../../src/wire/access/operation.js'
+import type { Role } from '../../../src/wire/index.js'
+
+export const MIB = 1024 * 1024
+
+/** The role of an attacker. `NONE` has no token, `ANY` has a role that grants no operation, and `ALL` has every role of a tenant. */
+export type Attacker = Role | 'NONE' | 'ANY' | 'ALL'
+
+/** A gRPC method or an HTTP route. */
+export interface Target {
+  readonly name: string
+  readonly attacker: Attacker
+  /** A valid request, from which the attacks are derived. */
+  readonly example: Attack
+  readonly attacks: readonly Attack[]
+}
+
+export interface Attack {
+  readonly name: string
+  /** A `request` is a single one, and is `cheap` if it is small. A `flood` consists of many. */
+  readonly kind: 'cheap' | 'request' | 'flood'
+  /** Resolves once everything has been sent, or the node accepts no more. The connections stay open. */
+  launch(): Promise<Launched>
+}
+
+export interface Launched {
+  /** How the calls have ended so far: `OK`, `closed` if without a status, an AXONIQ code, or else the gRPC or HTTP status. */
+  readonly outcomes: ReadonlySet<string>
+  close(): void
+}
+
+/** The size of the floods, which is proportional to the node's memory limit. */
+export interface FloodSize {
+  readonly calls: number
+  readonly bytes: number
+  /** A flood stops after this long, because the node may apply backpressure. */
+  readonly durationMs: number
+}
+
+/** A request that is derived from a valid one. It is built only when needed, because it may be large. */
+export interface Variant<Request> {
+  readonly name: string
+  readonly isCheap?: boolean
+  build(): Request
+}
+
+/** Returns the role that grants `operation` and the fewest others. */
+export function leastRoleFor(operation: Operation): Attacker {
+  if (operation === 'OPEN') return 'NONE'
+  const grants = Object.values(OPERATIONS).flat()
+  const power = (role: Role) => grants.filter(other => other === role).length
+  return [...OPERATIONS[operation]].sort((a, b) => power(a) - power(b))[0] ?? 'ANY'
+}
+
+/** Waits for a promise, but for at most `timeoutMs`. Returns whether it was fulfilled in time. */
+export async function waitAtMost(timeoutMs: number, promise: Promise<unknown>): Promise<boolean> {
+  let timer: NodeJS.Timeout | undefined
+  const timeout = new Promise<boolean>(resolve => {
+    timer = setTimeout(resolve, timeoutMs, false)
+  })
+  return Promise.race([promise.then(() => true), timeout]).finally(() => clearTimeout(timer))
+}

@@ -1,0 +1,32 @@
+import t from 'tap'
+import { Random } from '../support/random.js'
+import { isFullRun } from '../support/server-monitor.js'
+import { MIB } from './attack.js'
+import { fuzzCosts } from './fuzzer.js'
+
+/** Concurrent reads of large snapshots need several hundred MB whatever the node's limit is, so only the long form's bound suits them. */
+const WITHOUT_SNAPSHOT_FLOODS =
+  /^(?!.*(ListAggregate|Snapshot(Store|ted)|GET \/v1\/(events|snapshots)).*: unread)/
+const SHORT_FORM = {
+  memoryBytesMax: 32 * MIB,
+  shares: { cheap: 1, request: 0.05, flood: 0.02 },
+  only: WITHOUT_SNAPSHOT_FLOODS
+}
+const LONG_FORM = { memoryBytesMax: 512 * MIB, shares: { cheap: 1, request: 1, flood: 1 } }
+
+await t.test(
+  'no method or route lets one tenant exhaust the node',
+  { skip: process.platform !== 'linux' && 'needs /proc' },
+  async t => {
+    const random = Random.seeded()
+    t.comment(`HOSTILE_SEED=${random.seed}`)
+    const { targets, attacks, bystanderRounds, findings } = await fuzzCosts({
+      ...(isFullRun ? LONG_FORM : SHORT_FORM),
+      random
+    })
+    t.comment(`${attacks} attacks on ${targets} methods and routes`)
+    t.same(findings, [], 'no bound is exceeded')
+    t.ok(targets > 200, 'the methods and routes were discovered')
+    t.ok(bystanderRounds > 0, 'the other tenant was served')
+  }
+)

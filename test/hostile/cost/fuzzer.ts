@@ -1,0 +1,209 @@
+import type { Random } from '../support/random.js'
+import { pause } from '../support/server-monitor.js'
+import { type Attack, MIB, type Target, waitAtMost } from './attack.js'
+import { Fixture, type FixtureOptions } from './fixture.js'
+import { grpcTargets } from './grpc-targets.js'
+import { httpTargets } from './http-targets.js'
+
+export interface FuzzerOptions extends FixtureOptions {
+  readonly random: Random
+  /** The probability with which each attack of a kind is chosen. */
+  readonly shares: Readonly<Record<Attack['kind'], number>>
+  /** Selects attacks by `TARGET: ATTACK`. */
+  readonly only?: RegExp | undefined
+  /** Receives one line per attack. */
+  readonly log?: (line: string) => void
+}
+
+export interface Report {
+  readonly targets: number
+  readonly attacks: number
+  readonly bystanderRounds: number
+  /** Each bound that was exceeded, as `TARGET: ATTACK: what happened`. */
+  readonly findings: readonly string[]
+}
+
+const REQUEST_STALL_MS_MAX = 100
+/** One event loop iteration serves many requests of a flood. */
+const FLOOD_STALL_MS_MAX = 1000
+/** A stall is a finding only if it occurs every time, because compilation and garbage collection cause some too. */
+const STALL_ATTEMPTS = 3
+/** The resident memory that the process may have beyond `myelin.admission.memory-max`. With the default, the total is 1 GB. */
+const OVERHEAD_BYTES_MAX = 512 * MIB
+/** Live memory that a flood may add without being charged for it, such as caches and writes that await a checkpoint. */
+const UNCHARGED_BYTES_MAX = 128 * MIB
+/** The charge for the bystander's calls and for the request for the metrics varies by less than this. */
+const IDLE_TOLERANCE_BYTES = 128 * 1024
+const RELEASE_TIMEOUT_MS = 30_000
+const ATTACK_TIMEOUT_MS = 180_000
+/** How a call of a flood may end, apart from the way in which it ends when it is alone. An eviction closes the connection. */
+const OUTCOMES_UNDER_LOAD = ['OK', 'AXONIQ-1900', 'HTTP 429', 'closed']
+const DENIALS = ['AXONIQ-1000', 'AXONIQ-1001', 'HTTP 401', 'HTTP 403']
+
+const megabytes = (bytes: number) => `${Math.round(bytes / MIB)} MB`
+
+/** Attacks every gRPC method and HTTP route of one node, and reports each bound that the node exceeds. See README.md. */
+export async function fuzzCosts(options: FuzzerOptions): Promise<Report> {
+  const fixture = new Fixture(options)
+  await fixture.start()
+  try {
+    return await new Fuzzer(fixture, options).run()
+  } finally {
+    await fixture.stop()
+  }
+}
+
+class Fuzzer {
+  readonly #findings: string[] = []
+  #attacks = 0
+  #idleBytes = 0
+
+  constructor(
+    private readonly fixture: Fixture,
+    private readonly options: FuzzerOptions
+  ) {}
+
+  async run(): Promise<Report> {
+    const { fixture } = this
+    const { memoryBytesMax, random, shares, only } = this.options
+    const size = {
+      calls: memoryBytesMax / 16_384,
+      bytes: 2 * memoryBytesMax,
+      durationMs: 1000 + memoryBytesMax / 65_536
+    }
+    const targets = [...(await httpTargets(fixture, size)), ...grpcTargets(fixture, size)]
+    this.#idleBytes = await fixture.chargedBytes()
+    await fixture.probe('idle')
+    for (const target of targets) {
+      const isSelected = ({ name }: Attack) => only?.test(`${target.name}: ${name}`) ?? true
+      const attacks = target.attacks.filter(
+        attack => random.chance(shares[attack.kind]) && isSelected(attack)
+      )
+      if (attacks.length === 0 && !isSelected(target.example)) continue
+      const expected = new Set(OUTCOMES_UNDER_LOAD)
+      for (const attack of [target.example, ...attacks]) await this.#try(target, attack, expected)
+    }
+    this.#findings.push(...(await this.#checkReleased()))
+    return {
+      targets: targets.length,
+      attacks: this.#attacks,
+      bystanderRounds: fixture.bystander.rounds,
+      findings: this.#findings
+    }
+  }
+
+  /** Runs one attack and records its findings. Replaces the node if the attack has damaged it, so that the next one is not blamed. */
+  async #try(target: Target, attack: Attack, expected: Set<string>): Promise<void> {
+    const { fixture } = this
+    const problems: string[] = []
+    const damage: string[] = []
+    this.#attacks++
+    try {
+      const run = this.#run(target, attack, expected, problems, damage)
+      if (!(await waitAtMost(ATTACK_TIMEOUT_MS, run))) damage.push('the node does not respond')
+    } catch (error) {
+      await waitAtMost(1000, fixture.server.exited)
+      damage.push(
+        fixture.server.exitCode === null
+          ? String(error)
+          : `the node exited: ${fixture.server.output.slice(-1000)}`
+      )
+    }
+    fixture.monitor.read()
+    problems.push(
+      ...new Set(
+        fixture.monitor.findings
+          .splice(0, 20)
+          .slice(0, 1)
+          .map(entry => `the log reports a bug: ${entry.slice(0, 1000)}`)
+      )
+    )
+    if (fixture.bystander.failures.length > 0)
+      damage.push(`a call of the other tenant failed: ${fixture.bystander.failures[0]}`)
+    for (const problem of [...problems, ...damage]) {
+      this.#findings.push(`${target.name}: ${attack.name}: ${problem}`)
+      this.options.log?.(`FINDING ${this.#findings.at(-1)}`)
+    }
+    if (damage.length === 0) return
+    await fixture.stop()
+    await fixture.start()
+    await fixture.probe('idle')
+  }
+
+  async #run(
+    target: Target,
+    attack: Attack,
+    expected: Set<string>,
+    problems: string[],
+    damage: string[]
+  ): Promise<void> {
+    const isFlood = attack.kind === 'flood'
+    const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : REQUEST_STALL_MS_MAX
+    let stallMs = Number.POSITIVE_INFINITY
+    for (
+      let attempt = 0;
+      attempt < STALL_ATTEMPTS && stallMs > stallMsMax && damage.length === 0;
+      attempt++
+    ) {
+      const cost = isFlood ? await this.#measureFlood(attack) : await this.#measureRequest(attack)
+      const { outcomes, peakResidentBytes, summary } = cost
+      stallMs = cost.stallMs
+      this.options.log?.(
+        `${target.name}: ${attack.name}: ${outcomes.join(', ') || 'open'}; stall ${Math.round(stallMs)} ms, resident ${megabytes(peakResidentBytes)}${summary}`
+      )
+      damage.push(...cost.damage)
+      if (peakResidentBytes > this.options.memoryBytesMax + OVERHEAD_BYTES_MAX)
+        damage.push(`the node had ${megabytes(peakResidentBytes)} of resident memory`)
+      if (attempt > 0) continue
+      if (attack === target.example && outcomes.some(outcome => DENIALS.includes(outcome)))
+        problems.push(`the role ${target.attacker} was denied, so the attacks would test nothing`)
+      if (!isFlood) for (const outcome of outcomes) expected.add(outcome)
+      const unexpected = outcomes.filter(outcome => !expected.has(outcome))
+      if (unexpected.length > 0) problems.push(`calls were refused with ${unexpected.join(', ')}`)
+    }
+    if (stallMs > stallMsMax)
+      problems.push(`the main thread was held for ${Math.round(stallMs)} ms of CPU time`)
+  }
+
+  async #measureRequest(attack: Attack) {
+    const launched = await attack.launch()
+    const reading = await this.fixture.probe('idle')
+    const outcomes = [...launched.outcomes]
+    launched.close()
+    return { ...reading, outcomes, summary: '', damage: [] }
+  }
+
+  async #measureFlood(attack: Attack) {
+    const { fixture } = this
+    const before = await fixture.probe('collect')
+    const launched = await attack.launch()
+    // The charge may still be rising or falling, so read it on both sides of the measurement.
+    const earlierBytes = await fixture.chargedBytes()
+    const during = await fixture.probe('collect')
+    const chargedBytes = Math.max(earlierBytes, await fixture.chargedBytes())
+    const outcomes = [...launched.outcomes]
+    launched.close()
+    const damage = await this.#checkReleased()
+    const after = await fixture.probe('idle')
+    const liveBytes = during.liveBytes - before.liveBytes
+    if (liveBytes > 1.5 * chargedBytes + UNCHARGED_BYTES_MAX)
+      damage.push(`the node held ${megabytes(liveBytes)}, but had charged only ${megabytes(chargedBytes)}`)
+    return {
+      stallMs: Math.max(during.stallMs, after.stallMs),
+      peakResidentBytes: Math.max(during.peakResidentBytes, after.peakResidentBytes),
+      outcomes,
+      summary: `, live ${megabytes(liveBytes)}, charged ${megabytes(chargedBytes)}`,
+      damage
+    }
+  }
+
+  /** Waits until the charged memory has returned to its idle level, and returns a finding if it does not. */
+  async #checkReleased(): Promise<string[]> {
+    await this.fixture.reconnectHandlers()
+    for (const endMs = Date.now() + RELEASE_TIMEOUT_MS; ; await pause(50)) {
+      const excessBytes = (await this.fixture.chargedBytes()) - this.#idleBytes
+      if (excessBytes <= IDLE_TOLERANCE_BYTES) return []
+      if (Date.now() > endMs) return [`${excessBytes} bytes are still charged after the attack`]
+    }
+  }
+}

@@ -1,0 +1,255 @@
+import { setImmediate } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
+import type { DescField, DescMethod } from '@bufbuild/protobuf'
+import { GRPC_CASES } from '../../compat/least-role/grpc-cases.js'
+import { frame, frameTypes, grpcHeaders, grpcMessage, RawConnection } from '../support/raw-connection.js'
+import type { ServedRpc } from '../support/reflection.js'
+import {
+  type Attack,
+  type Attacker,
+  type FloodSize,
+  type Launched,
+  MIB,
+  type Target,
+  waitAtMost
+} from './attack.js'
+import { CLASSIC_CONTEXT, DCB_CONTEXT, type Fixture, PACKAGE, tokenOf } from './fixture.js'
+import { messageVariants, nameOf, padded, textPaths, withText } from './protobuf-variants.js'
+
+const PROCESSOR = `{"processorName":"view","tokenStoreIdentifier":"store","contextName":"${CLASSIC_CONTEXT}"}`
+/** Examples that can be repeated, or that cost more than those of the least-role test. */
+const EXAMPLES: Readonly<Record<string, string>> = {
+  'admin.AuthenticationService/AuthenticateToken': `{"token":"${tokenOf('ANY')}"}`,
+  'event.EventStore/AppendEvent': '{"messageIdentifier":"1","payload":{}}',
+  'event.EventStore/ListAggregateEvents': '{"aggregateId":"g","allowSnapshots":true}',
+  'event.EventStore/ListAggregateSnapshots': '{"aggregateId":"g","maxSequence":99,"maxResults":99}',
+  'event.EventStore/ListEvents': '{"numberOfPermits":1000}',
+  'event.EventStore/QueryEvents': '{"query":"select(payloadData)","numberOfPermits":1000}',
+  'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': '{"fileByFilename":"admin.proto"}'
+}
+/** The node would reject most calls of a flood as duplicates if they had the same value in these fields. */
+const ID_FIELD = /^(message_identifier|subscription_identifier|client_id)$/
+const FLOOD_CONNECTIONS = 4
+const RESPONSE_TIMEOUT_MS = 30_000
+/** How long to wait for the end of a response stream, which may be endless. */
+const STREAM_TIMEOUT_MS = 100
+const WINDOW_BYTES_MAX = 2 ** 31 - 1
+
+const cases = GRPC_CASES.trim()
+  .split('\n')
+  .map(line => line.split(' '))
+
+/**
+ * Returns a target for each method that the node serves. Roles and examples come from the least-role test, and so does the order, in which
+ * deletions follow reads. A method without a case there gets an empty example.
+ */
+export function grpcTargets(fixture: Fixture, size: FloodSize): Target[] {
+  const indexOf = ({ path }: ServedRpc) => cases.findIndex(([, name]) => PACKAGE + name === path)
+  return [...fixture.rpcs]
+    .sort((a, b) => indexOf(a) - indexOf(b))
+    .map(rpc => {
+      const name = rpc.path.replace(PACKAGE, '').replace(/^\//, '')
+      const [roles = 'ALL', , json = '{}'] = cases[indexOf(rpc)] ?? []
+      const example = fixture.encode(rpc.path, EXAMPLES[name] ?? json.replace('PROCESSOR', PROCESSOR))
+      return new GrpcTarget(name, roles.split('|')[0] as Attacker, rpc, example, fixture, size)
+    })
+}
+
+class GrpcTarget implements Target {
+  readonly example: Attack
+  readonly attacks: Attack[]
+  readonly #method: DescMethod
+
+  constructor(
+    readonly name: string,
+    readonly attacker: Attacker,
+    private readonly rpc: ServedRpc,
+    private readonly request: Buffer,
+    private readonly fixture: Fixture,
+    private readonly size: FloodSize
+  ) {
+    this.#method = rpc.method
+    this.example = { name: 'the example', kind: 'cheap', launch: () => this.#call([request]) }
+    const requests = [...messageVariants(rpc.method.input, request)].map(
+      ({ name, isCheap, field, build }): Attack => ({
+        name,
+        kind: isCheap ? 'cheap' : 'request',
+        launch: () => this.#call([...this.#openingFor(field), build()])
+      })
+    )
+    this.attacks = [...requests, ...this.#callFloods(), ...this.#messageFloods()]
+  }
+
+  /** The example opens a stream, so it must precede a message of any other kind. */
+  #openingFor(field: DescField | undefined): Buffer[] {
+    const isOtherKind = field?.oneof !== undefined && field.number !== this.request[0]! >> 3
+    return isOtherKind && this.#method.methodKind === 'bidi_streaming' ? [this.request] : []
+  }
+
+  *#callFloods(): Generator<Attack> {
+    const { calls, bytes } = this.size
+    const flood = (name: string, count: number, encode: (request: Buffer) => Buffer): Attack => ({
+      name,
+      kind: 'flood',
+      launch: () => this.#floodCalls(count, encode)
+    })
+    yield flood('unread calls', calls, grpcMessage)
+    yield flood('unread padded calls', bytes / MIB, request => grpcMessage(padded(request, MIB)))
+    let compressed: Buffer | undefined
+    yield flood('unread compressed calls', bytes / MIB, () => {
+      compressed ??= grpcMessage(gzipSync(padded(this.request, 3 * MIB))).fill(1, 0, 1)
+      return compressed
+    })
+  }
+
+  /** Floods one stream with each kind of message, with distinct values in all text fields. */
+  *#messageFloods(): Generator<Attack> {
+    const { input, methodKind } = this.#method
+    if (methodKind === 'unary' || methodKind === 'server_streaming') return
+    for (const kind of input.oneofs[0]?.fields ?? [undefined]) {
+      const paths = textPaths(input).filter(([field]) => field!.oneof === undefined || field === kind)
+      const name = kind === undefined ? 'messages' : `${nameOf([kind])} messages`
+      const distinct = (length: number) => {
+        const marker = '########'.padEnd(length, 'x')
+        return numbered(paths.reduce((message, path) => withText(message, path, marker), this.request))
+      }
+      const flood = (name: string, count: number, create: () => (index: number) => Buffer): Attack => ({
+        name,
+        kind: 'flood',
+        launch: () => this.#floodStream(count, create())
+      })
+      yield flood(`many ${name}`, 10 * this.size.calls, () => distinct(0))
+      yield flood(`many long ${name}`, 10 * this.size.calls, () => distinct(1000))
+      yield flood(`many padded ${name}`, this.size.bytes / (MIB / 4), () => {
+        const create = distinct(0)
+        return index => padded(create(index), MIB / 4)
+      })
+    }
+  }
+
+  async #call(messages: readonly Buffer[]): Promise<Launched> {
+    const client = await this.#connect(1, true)
+    const { methodKind } = this.#method
+    const { sent, ended } = client.call(
+      0,
+      Buffer.concat(messages.map(grpcMessage)),
+      methodKind !== 'bidi_streaming'
+    )
+    await waitAtMost(RESPONSE_TIMEOUT_MS, sent)
+    const hasOneResponse = methodKind === 'unary' || methodKind === 'client_streaming'
+    await waitAtMost(hasOneResponse ? RESPONSE_TIMEOUT_MS : STREAM_TIMEOUT_MS, ended)
+    return client
+  }
+
+  async #floodCalls(count: number, encode: (request: Buffer) => Buffer): Promise<Launched> {
+    const client = await this.#connect(FLOOD_CONNECTIONS, false)
+    const { input, methodKind } = this.#method
+    const ids = textPaths(input).filter(
+      path => ID_FIELD.test(path.at(-1)!.name) && this.#openingFor(path[0]).length === 0
+    )
+    const create = numbered(ids.reduce((message, path) => withText(message, path, '########'), this.request))
+    await this.#repeat(FLOOD_CONNECTIONS, count, (connection, index) => {
+      return client.call(connection, encode(create(index)), methodKind !== 'bidi_streaming').sent
+    })
+    return client
+  }
+
+  async #floodStream(count: number, create: (index: number) => Buffer): Promise<Launched> {
+    const client = await this.#connect(1, false)
+    const { id, sent } = client.call(0, grpcMessage(this.request), false)
+    await sent
+    const batch = Math.ceil((64 * 1024) / (create(0).length + 5))
+    const batches = Math.min(count / batch, this.size.bytes / (64 * 1024))
+    await this.#repeat(1, batches, async (_, index) => {
+      if (client.outcomes.size > 0) return
+      const messages = Array.from({ length: batch }, (_, i) => grpcMessage(create(index * batch + i)))
+      await client.connections[0]!.writeAll(id, Buffer.concat(messages))
+    })
+    if (this.#method.methodKind === 'client_streaming') client.connections[0]!.end(id)
+    return client
+  }
+
+  /** Runs `send` up to `count` times in `loops` concurrent loops, for at most the duration of a flood. */
+  async #repeat(
+    loops: number,
+    count: number,
+    send: (loop: number, index: number) => Promise<void>
+  ): Promise<void> {
+    let next = 0
+    const loop = async (_: unknown, number: number) => {
+      while (next < count) {
+        await send(number, next++)
+        if (next % 256 === 0) await setImmediate()
+      }
+    }
+    await waitAtMost(this.size.durationMs, Promise.all(Array.from({ length: loops }, loop)))
+    next = count
+  }
+
+  async #connect(connections: number, isReading: boolean): Promise<Client> {
+    const client = new Client(this.fixture.server.grpcPort, connections, isReading, this.rpc.path, {
+      ...grpcHeaders,
+      'grpc-encoding': 'gzip',
+      'axoniq-access-token': tokenOf(this.attacker),
+      'axoniq-context': this.name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT
+    })
+    await Promise.all(client.connections.map(({ ready }) => ready))
+    return client
+  }
+}
+
+/** Returns a function that copies a message, and overwrites each `########` in it with a number. */
+function numbered(template: Buffer): (index: number) => Buffer {
+  const offsets = [...template.toString('latin1').matchAll(/#{8}(?!#)/g)].map(({ index }) => index)
+  return index => {
+    const message = Buffer.from(template)
+    for (const offset of offsets) message.write(`${index}`, offset, 'latin1')
+    return message
+  }
+}
+
+/** The connections of one attack. */
+class Client implements Launched {
+  readonly outcomes = new Set<string>()
+  readonly connections: RawConnection[]
+
+  constructor(
+    port: number,
+    count: number,
+    isReading: boolean,
+    private readonly path: string,
+    private readonly headers: Readonly<Record<string, string>>
+  ) {
+    // A reader opens its windows once, instead of replenishing them.
+    const options = { isReading: false, streamWindowBytes: isReading ? WINDOW_BYTES_MAX : 0 }
+    this.connections = Array.from({ length: count }, () => new RawConnection(port, options))
+    const increment = Buffer.alloc(4)
+    increment.writeUInt32BE(WINDOW_BYTES_MAX - 65_535)
+    for (const connection of this.connections)
+      connection.send(frame(frameTypes.windowUpdate, 0, 0, increment))
+  }
+
+  call(index: number, bytes: Buffer, halfCloses: boolean) {
+    const connection = this.connections[index]!
+    let id = 0
+    const ended = new Promise(resolve => {
+      id = connection.call(this.path, this.headers, trailers =>
+        resolve(this.outcomes.add(outcomeOf(trailers)))
+      )
+    })
+    const sent = connection.writeAll(id, bytes).then(() => (halfCloses ? connection.end(id) : undefined))
+    return { id, sent, ended }
+  }
+
+  close(): void {
+    for (const connection of this.connections) connection.close()
+  }
+}
+
+/** The node encodes the trailers of an error as literals, so they can be read without an HPACK decoder. */
+function outcomeOf(trailers: Buffer | undefined): string {
+  if (trailers === undefined) return 'closed'
+  const text = trailers.toString('latin1')
+  const status = /grpc-status.(\d+)/s.exec(text)?.[1] ?? '0'
+  return status === '0' ? 'OK' : (/axoniq-errorcode.(AXONIQ-\d+)/s.exec(text)?.[1] ?? `gRPC ${status}`)
+}
