@@ -39,6 +39,8 @@ const ATTACK_TIMEOUT_MS = 180_000
 /** How a call of a flood may end, apart from the way in which it ends when it is alone. An eviction closes the connection. */
 const OUTCOMES_UNDER_LOAD = ['OK', 'AXONIQ-1900', 'HTTP 429', 'closed']
 const DENIALS = ['AXONIQ-1000', 'AXONIQ-1001', 'HTTP 401', 'HTTP 403']
+/** These methods also respond with a denial if the credentials in the request are wrong. */
+const CHECKS_CREDENTIALS = /AuthenticationService/
 
 const megabytes = (bytes: number) => `${Math.round(bytes / MIB)} MB`
 
@@ -155,7 +157,11 @@ class Fuzzer {
       if (peakResidentBytes > this.options.memoryBytesMax + OVERHEAD_BYTES_MAX)
         damage.push(`the node had ${megabytes(peakResidentBytes)} of resident memory`)
       if (attempt > 0) continue
-      if (attack === target.example && outcomes.some(outcome => DENIALS.includes(outcome)))
+      if (
+        attack === target.example &&
+        !CHECKS_CREDENTIALS.test(target.name) &&
+        outcomes.some(outcome => DENIALS.includes(outcome))
+      )
         problems.push(`the role ${target.attacker} was denied, so the attacks would test nothing`)
       if (!isFlood) for (const outcome of outcomes) expected.add(outcome)
       const unexpected = outcomes.filter(outcome => !expected.has(outcome))

@@ -118,10 +118,10 @@ t.test(
 t.test(
   'AppendEvent: open transactions share a memory limit, and release their share when they end',
   async t => {
-    const { client, memory } = await serveEvents(t, { memoryBytesMax: MIB })
+    const { client, memory } = await serveEvents(t, { memoryBytesMax: 2 * MIB })
     const first = client.openAppend('default', () => {})
     first.write(event('a', 0, 1000, 'x'.repeat(300_000)))
-    await eventually(() => memory.used > 300_000, 'the first event is received')
+    await eventually(() => memory.used > 600_000, 'the first event is charged, with its log entry')
     const refused = await failureOf(client.append([event('b', 0, 1000, 'x'.repeat(300_000))]))
     t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /Retry later/ })
     first.cancel()
@@ -133,9 +133,9 @@ t.test(
 )
 
 t.test("AppendEvent: one client's open transaction does not block other clients", async t => {
-  const { client, server, memory } = await serveEvents(t, { memoryBytesMax: MIB })
+  const { client, server, memory } = await serveEvents(t, { memoryBytesMax: 2 * MIB })
   client.openAppend('default', () => {}).write(event('a', 0, 1000, 'x'.repeat(500_000)))
-  await eventually(() => memory.used > 500_000, 'the limit is reached')
+  await eventually(() => memory.used > 1_000_000, 'the limit is reached')
   const { messages } = await exchange(connect(t, server.port), `${EVENT_STORE}/AppendEvent`, [event('b', 0)])
   t.same(messages, [CONFIRMED])
 })

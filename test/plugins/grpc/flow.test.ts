@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
@@ -221,7 +220,7 @@ t.test('an ended call does not retain its request while the response is unread',
   stream.pause()
   stream.end(frame(Buffer.alloc(100_000)))
   await eventually(() => received !== undefined, 'the call was handled')
-  await setImmediate()
+  await new Promise(resolve => setImmediate(resolve))
   setFlagsFromString('--expose-gc')
   runInNewContext('gc()')
   t.ok(received!.deref() === undefined)
