@@ -1,5 +1,4 @@
 import assert from 'node:assert'
-import { setImmediate } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
@@ -123,7 +122,7 @@ t.test('spreads decompression over event loop iterations, and keeps the order of
     [1000]
   )
   t.equal(sink.messages.length, 2)
-  while (sink.ends + sink.faults.length === 0) await setImmediate()
+  while (sink.ends + sink.faults.length === 0) await new Promise(resolve => setImmediate(resolve))
   t.same(
     sink.messages.map(([first]) => first),
     [1, 2, 3, 4, 5, 6]
