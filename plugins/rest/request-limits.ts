@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { type Clock, Pacer } from '../../src/kernel/index.js'
+import { type Clock, TickBudget } from '../../src/kernel/index.js'
 import { NO_RIGHTS } from '../../src/wire/index.js'
 import type { IncomingRequest } from './incoming-request.js'
 import { LimitMeters } from './meters/limit-meters.js'
@@ -19,7 +19,7 @@ const STARTED_PER_ITERATION_MAX = 64
 /** Bounds the resources that requests can consume on one port, regardless of their route. */
 export class RequestLimits {
   readonly #throttled = new WeakSet<Socket>()
-  readonly #pacer = new Pacer(STARTED_PER_ITERATION_MAX)
+  readonly #budget = new TickBudget(STARTED_PER_ITERATION_MAX)
   #second = 0
   #responses = 0
 
@@ -43,9 +43,9 @@ export class RequestLimits {
 
   /** Calls `proceed` now, or later if this event loop iteration has started too many requests. A request is charged while it waits. */
   pace(socket: Socket, proceed: () => void): void {
-    this.#pacer.run(() => {
+    this.#budget.run(() => {
       if (socket.destroyed) return
-      this.#pacer.spend(1)
+      this.#budget.spend(1)
       proceed()
     })
   }

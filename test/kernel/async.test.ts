@@ -10,12 +10,12 @@ import {
   KeyedQueue,
   ManualClock,
   Mutex,
-  Pacer,
   Semaphore,
   SingleFlight,
   sleep,
   Throttle,
   TIMED_OUT,
+  TickBudget,
   withTimeout,
   yieldToEventLoop
 } from '../../src/kernel/index.js'
@@ -552,12 +552,12 @@ t.test('InFlight.idle waits for failing operations, and for those that start mea
   await idle
 })
 
-t.test('Pacer spreads a burst over event loop iterations, in order', async t => {
-  const pacer = new Pacer(4)
+t.test('TickBudget spreads a burst over event loop iterations, in order', async t => {
+  const budget = new TickBudget(4)
   const done: number[] = []
   for (let i = 0; i < 5; i++)
-    pacer.run(() => {
-      pacer.spend(2)
+    budget.run(() => {
+      budget.spend(2)
       done.push(i)
     })
   t.same(done, [0, 1])
@@ -565,5 +565,5 @@ t.test('Pacer spreads a burst over event loop iterations, in order', async t => 
   t.same(done, [0, 1, 2, 3])
   await tick()
   t.same(done, [0, 1, 2, 3, 4])
-  t.notOk(pacer.isExhausted)
+  t.notOk(budget.isExhausted)
 })

@@ -172,12 +172,14 @@ t.test(
       exitCode: 0,
       output: `Replaced tokens ${late} with empty placeholder events`
     })
-    t.match(await cluster.run('n1', 'status'), { exitCode: 0 })
+    const status = await cluster.run('n1', 'status')
+    t.match(status, { exitCode: 1, output: /backup/i }, 'only the failed backup is still reported')
     t.same(
       (await client.read(300)).map(({ sequence }) => sequence),
       Array.from({ length: 300 }, (_, n) => n % 10)
     )
     t.equal((await cluster.run('n1', 'backup', 'create', 'wednesday')).exitCode, 0)
+    t.match(await cluster.run('n1', 'status'), { exitCode: 0 })
   }
 )
 

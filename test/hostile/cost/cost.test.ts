@@ -18,7 +18,8 @@ await t.test(
   'no method or route lets one tenant exhaust the node',
   { skip: process.platform !== 'linux' && 'needs /proc' },
   async t => {
-    const random = Random.seeded()
+    // The short form always takes the same sample, so that its result depends on the code alone.
+    const random = isFullRun || process.env.HOSTILE_SEED ? Random.seeded() : new Random(1)
     t.comment(`HOSTILE_SEED=${random.seed}`)
     const { targets, attacks, bystanderRounds, findings } = await fuzzCosts({
       ...(isFullRun ? LONG_FORM : SHORT_FORM),

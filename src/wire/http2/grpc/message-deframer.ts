@@ -1,5 +1,5 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
-import { Pacer, type Reservation } from '../../../kernel/index.js'
+import { type Reservation, TickBudget } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { GrpcStatusError } from './grpc-status-error.js'
@@ -23,7 +23,7 @@ const JOINED_BYTES_MAX = 8 * 1024
 /** A call may always buffer this much, so that a long-lived stream does not fail because TCP happened to split a small message. */
 const TOLERATED_BYTES = 16 * 1024
 /** Counts decompressed bytes. One read from a socket can expand a thousandfold. All calls share this, as they share the event loop. */
-const decompression = new Pacer(4 * 1024 * 1024)
+const decompression = new TickBudget(4 * 1024 * 1024)
 
 /**
  * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2). Where possible, a message is a view of the input

@@ -4,7 +4,7 @@ import { type Clock, systemClock } from '../clock.js'
  * Limits how much of one kind of work a single event loop iteration does, so that a burst cannot delay timers and other connections. The
  * unit of work is up to the caller. The caller must also bound the number of waiting tasks.
  */
-export class Pacer {
+export class TickBudget {
   readonly #waiting = new Set<() => void>()
   #spent = 0
 
