@@ -159,11 +159,14 @@ t.test('the example greeter responds to calls, counts them and reports its healt
       message: /The name must be 1 to 100 characters long/
     })
   const measurements = [...kernel.services.all(MetricsSource)].flatMap(source => [...source.measurements()])
-  t.match(measurements, [
-    { name: 'example.greeter.calls', tags: { outcome: 'answered' }, value: 1 },
-    { name: 'example.greeter.calls', tags: { outcome: 'refused' }, value: 4 }
-  ])
-  const [health] = kernel.services.all(HealthCheck)
+  t.match(
+    measurements.filter(({ name }) => name.startsWith('example.')),
+    [
+      { name: 'example.greeter.calls', tags: { outcome: 'answered' }, value: 1 },
+      { name: 'example.greeter.calls', tags: { outcome: 'refused' }, value: 4 }
+    ]
+  )
+  const health = kernel.services.all(HealthCheck).find(({ name }) => name === 'greeter')
   t.same(await health?.check(), { status: 'UP', details: { greeted: 1 } })
   await kernel.stop()
 })

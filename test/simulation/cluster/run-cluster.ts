@@ -1,3 +1,4 @@
+import { findSchemaViolation } from '../../../src/wire/index.js'
 import { runActions } from '../world/event-loop.js'
 import type { RunResult } from '../world/run-result.js'
 import { BackupJob } from './backups/backup-job.js'
@@ -15,6 +16,8 @@ export async function runCluster(
   request: ClusterRequest,
   print?: (line: string) => void
 ): Promise<RunResult> {
+  // Backups load their schema validator on first use. That takes real time, which would make the trace depend on earlier seeds.
+  await findSchemaViolation({}, null)
   const world = new ClusterWorld(drawClusterConfig(request), print)
   // An unhandled rejection would terminate a real process.
   const onRejection = (error: unknown) => world.fail(error)
