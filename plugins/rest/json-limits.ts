@@ -2,8 +2,8 @@ import { BadRequest, type Operation } from '../../src/wire/index.js'
 
 /** Parsing, validating and storing a body take time per value, so its size in bytes does not bound them well enough. */
 const VALUES_MAX = 5_000
-/** Enough for a full body of ordinary events, whose values take about 30 bytes each. */
-const MESSAGE_VALUES_MAX = 40_000
+/** Enough for 1,000 ordinary events, or for one message with the most metadata entries. */
+const MESSAGE_VALUES_MAX = 15_000
 const MESSAGE_OPERATIONS: readonly (Operation | undefined)[] = [
   'APPEND_EVENT',
   'APPEND_SNAPSHOT',

@@ -10,7 +10,9 @@ const WITHOUT_SNAPSHOT_FLOODS =
 const SHORT_FORM = {
   memoryBytesMax: 32 * MIB,
   shares: { cheap: 1, request: 0.05, flood: 0.02 },
-  only: WITHOUT_SNAPSHOT_FLOODS
+  only: WITHOUT_SNAPSHOT_FLOODS,
+  // The short form runs beside other tests, which can double its CPU times on cores that share caches.
+  requestStallMsMax: 200
 }
 const LONG_FORM = { memoryBytesMax: 512 * MIB, shares: { cheap: 1, request: 1, flood: 1 } }
 

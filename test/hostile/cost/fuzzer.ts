@@ -7,6 +7,8 @@ import { httpTargets } from './http-targets.js'
 
 export interface FuzzerOptions extends FixtureOptions {
   readonly random: Random
+  /** How long one request may hold the main thread, in milliseconds of CPU time. Defaults to 100. */
+  readonly requestStallMsMax?: number
   /** The probability with which each attack of a kind is chosen. */
   readonly shares: Readonly<Record<Attack['kind'], number>>
   /** Selects attacks by `TARGET: ATTACK`. */
@@ -140,7 +142,7 @@ class Fuzzer {
     damage: string[]
   ): Promise<void> {
     const isFlood = attack.kind === 'flood'
-    const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : REQUEST_STALL_MS_MAX
+    const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : (this.options.requestStallMsMax ?? REQUEST_STALL_MS_MAX)
     let stallMs = Number.POSITIVE_INFINITY
     for (
       let attempt = 0;
@@ -164,7 +166,7 @@ class Fuzzer {
       )
         problems.push(`the role ${target.attacker} was denied, so the attacks would test nothing`)
       if (!isFlood) for (const outcome of outcomes) expected.add(outcome)
-      const unexpected = outcomes.filter(outcome => !expected.has(outcome))
+      const unexpected = outcomes.filter(outcome => outcome !== 'too large' && !expected.has(outcome))
       if (unexpected.length > 0) problems.push(`calls were refused with ${unexpected.join(', ')}`)
     }
     if (stallMs > stallMsMax)

@@ -251,5 +251,7 @@ function outcomeOf(trailers: Buffer | undefined): string {
   if (trailers === undefined) return 'closed'
   const text = trailers.toString('latin1')
   const status = /grpc-status.(\d+)/s.exec(text)?.[1] ?? '0'
+  // A message above its method's size limit gets the same status as an overload, but no error code.
+  if (status === '8' && /message (size of \d+ bytes )?exceeds/.test(text)) return 'too large'
   return status === '0' ? 'OK' : (/axoniq-errorcode.(AXONIQ-\d+)/s.exec(text)?.[1] ?? `gRPC ${status}`)
 }

@@ -11,7 +11,7 @@ export interface Schema {
 /** Leaves room for the rest of the body, which may have 1 MiB. */
 const FILL_BYTES = MIB - 2048
 /** Besides filling the body, each list is tried with slightly fewer values than the limits for administration and for messages. */
-const COUNTS = [4_900, 39_000, Number.POSITIVE_INFINITY]
+const COUNTS = [4_900, 9_900, 14_900, Number.POSITIVE_INFINITY]
 const PLACEHOLDER = '<value>'
 
 /** Derives the expensive forms of a JSON body: for each value at any depth, its largest form and the most repetitions. */

@@ -9,8 +9,8 @@ t.test('limits the values of a JSON body by operation, and ignores the content o
     message: /more than 5000 JSON values/
   })
   t.throws(() => checkJsonValues('['.repeat(5_001), undefined), /JSON values/)
-  t.doesNotThrow(() => checkJsonValues(list(40_000), 'APPEND_EVENT'))
-  t.throws(() => checkJsonValues(list(40_001), 'APPEND_EVENT'), /JSON values/)
+  t.doesNotThrow(() => checkJsonValues(list(15_000), 'APPEND_EVENT'))
+  t.throws(() => checkJsonValues(list(15_001), 'APPEND_EVENT'), /JSON values/)
   t.doesNotThrow(() => checkJsonValues(JSON.stringify({ data: `"${list(50_000)}` }), 'CREATE_APP'))
   t.throws(() => checkJsonValues(`["\\\\",${list(5_000)}]`, 'CREATE_APP'), /JSON values/)
 })
