@@ -214,6 +214,8 @@ t.test('watchers share the health checks, and a flood of them does not lock out 
     new Promise(resolve => call.once('data', () => resolve(true)).once('close', () => resolve(false)))
   for (let isFull = false; !isFull; )
     isFull = (await Promise.all(Array.from({ length: 256 }, () => isWatching()))).includes(false)
+  // With grpc-js, the refused calls of a batch hold memory for a moment too, so there may be space for a few more.
+  while (await isWatching());
   runs = 0
   clock.advance(5000)
   t.match(await exchange(session, check, [asking('')], padding), {

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
 import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.js'
+import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { defineRpc, rpcHandler } from '../../../src/peers/index.js'
 import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
@@ -54,6 +55,7 @@ t.test('a list does not wait for hung nodes, and names them as missing', async t
   const { cluster, connect } = threeNodes(t)
   connect('a', 'on a')
   const listing = cluster.get('a').activity.list('clients')
+  await yieldToEventLoop(cluster.clock)
   cluster.clock.advance(1500)
   t.match(await listing, { rows: [{ clientId: 'on a' }], silent: ['b', 'c'] })
 })

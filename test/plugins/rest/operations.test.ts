@@ -136,7 +136,12 @@ t.test('operators can control event processors and read metrics', async t => {
     t.match(await ask(`${balance}&strategy=disabled`, 'PATCH'), { status: 200, text: '' })
     t.match(await ask(balance, 'PATCH'), { status: 400, body: { message: /'strategy'/ } })
     t.match((await ask('/v1/processors/loadbalance/strategies')).body, [{}, { name: 'threadNumber' }])
-    t.match((await ask('/v1/components/clients')).body, [{ name: 'client-1', axonServerNode: 'axonserver' }])
+    // The clients use separate connections, so they may have registered in any order.
+    const clients = (await ask('/v1/components/clients')).body as { name: string }[]
+    t.match(
+      clients.find(({ name }) => name === 'client-1'),
+      { axonServerNode: 'axonserver' }
+    )
   })
 
   await t.test('every listed metric can be read, and Prometheus has each series once', async t => {
