@@ -130,7 +130,8 @@ t.test('unfinished transactions share a memory limit', async t => {
 
 t.test('unfinished messages share a memory limit', async t => {
   const [streams, sentBytes] = [200, 4 * mebibyte - 1000]
-  const siege = await Siege.start(t)
+  // One context may then hold about 256 MB, including the reserve for light clients.
+  const siege = await Siege.start(t, { 'myelin.admission.memory-max': '320MB' })
   const before = siege.residentBytes
   const message = grpcMessage(Buffer.alloc(4 * mebibyte)).subarray(0, sentBytes)
   let ended = 0
