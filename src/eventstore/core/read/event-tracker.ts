@@ -180,7 +180,7 @@ export class EventTracker {
         const run = next instanceof Promise ? await next : next
         if (this.#closed) return
         this.#running = false
-        // Only a batch that consists of one large event can exceed its size.
+        // A batch exceeds `BYTES_PER_BATCH` only if it is a single large event, which then needs a larger loan.
         if (this.sink.hasCapacityFor?.(run.events[0]?.length ?? 0) === false) this.#waitAt(run.firstToken)
         else if (next instanceof Promise) {
           // Many streams may have been waiting for the same block. Go through the scheduler, so that they do not all send in one tick.

@@ -136,7 +136,7 @@ export class StreamApi {
     const { store } = this
     const result = await store.propose(
       encodeEntry(store.header(StreamEntry.change), Buffer.from(JSON.stringify(change))),
-      // Readers need every change, and the limits on streams bound the space that they take.
+      // Exempt from the storage quota, because reading must go on at the quota. The limits on streams already bound this state.
       'exempt'
     )
     throwIfServerError(result)
