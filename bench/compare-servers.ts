@@ -2,6 +2,7 @@ import { ServerProcess, type ServerProcessOptions } from '../test/support/server
 import { BytesClient, type Credentials } from './client.js'
 import type { Row } from './measure.js'
 import { median } from './raft/stats.js'
+import { aggregateReads } from './scenarios/aggregate.js'
 import { append, fill } from './scenarios/append.js'
 import { commands, commandsFromManyClients } from './scenarios/command.js'
 import { PERMITS, stream } from './scenarios/stream.js'
@@ -23,7 +24,7 @@ export interface ComparisonOptions {
   readonly scenarios?: readonly Scenario[] | undefined
 }
 
-export const SCENARIOS = ['append', 'stream', 'command'] as const
+export const SCENARIOS = ['append', 'stream', 'aggregate', 'command'] as const
 type Scenario = (typeof SCENARIOS)[number]
 
 /** The server CPU time per operation in one case. For each candidate, it has the median and the median ratio to the first candidate. */
@@ -89,6 +90,7 @@ async function measure(
   const rows: Row[] = []
   if (scenarios.includes('append')) rows.push(...(await append(clients[0], load)))
   if (scenarios.includes('stream')) rows.push(...(await stream(clients[0], load)))
+  if (scenarios.includes('aggregate')) rows.push(...(await aggregateReads(clients[0], load)))
   if (scenarios.includes('command'))
     rows.push(
       ...(await commands(...clients, load)),

@@ -13,7 +13,7 @@ const { values, positionals } = parseArgs({
 const scenarios = SCENARIOS.filter(name => (values.only ?? name) === name)
 if (positionals.length < 2 || scenarios.length === 0) {
   console.error(
-    'usage: npm run bench:versions -- [--rounds N] [--seconds N] [--only append|stream|command] NAME=CHECKOUT NAME=CHECKOUT ...'
+    'usage: npm run bench:versions -- [--rounds N] [--seconds N] [--only append|stream|aggregate|command] NAME=CHECKOUT NAME=CHECKOUT ...'
   )
   process.exit(2)
 }

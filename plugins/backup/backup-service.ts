@@ -35,6 +35,7 @@ const NOTHING_PRUNED: PruneResult = { removed: [], kept: [], warnings: [] }
 export class BackupService {
   readonly #stopped = new AbortController()
   #running: BackupRun | undefined
+  #tenantRun: { readonly interrupted: AbortController; readonly done: Promise<BackupReport> } | undefined
   #last: BackupReport | undefined
   #failed: BackupStatus['failed']
 
@@ -77,17 +78,47 @@ export class BackupService {
     return this.#running
   }
 
+  /**
+   * Creates a backup that a tenant has asked for. It must not stand in the way of the operator's backups, or pass for one of them. It
+   * therefore pauses while one of those runs, and has no effect on `status`. Only one call may be pending. Rejects with AXONIQ-7000.
+   */
+  async createForTenant(request: BackupRequest): Promise<BackupReport> {
+    const { fs, location, directories, log } = this.options
+    const folder = await resolveTargetDirectory(fs, request.folder, location, directories)
+    for (;;) {
+      while (this.#running !== undefined) await this.#running.done.catch(() => {})
+      const interrupted = new AbortController()
+      const signal = AbortSignal.any([this.#stopped.signal, interrupted.signal])
+      this.#tenantRun = {
+        interrupted,
+        done: this.#create({ folder, writtenBytes: 0, reusedBytes: 0 }, request, signal)
+      }
+      try {
+        return await this.#tenantRun.done
+      } catch (error) {
+        if (interrupted.signal.aborted) continue
+        log.warn({ folder, reason: reasonOf(error) }, 'a backup that an application asked for has failed')
+        // The reason may name other contexts.
+        throw new ServerError('AXONIQ-7000', `The backup in ${folder} failed. The node's log has the reason`)
+      } finally {
+        this.#tenantRun = undefined
+      }
+    }
+  }
+
   /** Interrupts the running backup, if any. It can be resumed after the node restarts. */
   async stop(): Promise<void> {
     this.#stopped.abort()
-    await this.#running?.done.catch(() => {})
+    await Promise.allSettled([this.#running?.done, this.#tenantRun?.done])
   }
 
   async #run(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
     const { fs, log, directories } = this.options
     const { folder } = progress
+    this.#tenantRun?.interrupted.abort()
+    await this.#tenantRun?.done.catch(() => {})
     try {
-      const report = await this.#create(progress, request)
+      const report = await this.#create(progress, request, this.#stopped.signal)
       await replaceFile(fs, directories.lastBackupFile, JSON.stringify(report)).catch((error: unknown) =>
         log.warn({ reason: reasonOf(error) }, 'failed to save the backup report; it will be lost on restart')
       )
@@ -108,13 +139,17 @@ export class BackupService {
     }
   }
 
-  async #create(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
+  async #create(
+    progress: BackupProgress,
+    request: BackupRequest,
+    signal: AbortSignal
+  ): Promise<BackupReport> {
     const { options } = this
     const { folder } = progress
     const { storedOnly = false } = request
     const takenAtMs = options.clock.now()
-    const state = await pinNodeState(options, this.#stopped.signal)
-    const pause = createBackupThrottle(options, this.#stopped.signal)
+    const state = await pinNodeState(options, signal)
+    const pause = createBackupThrottle(options, signal)
     const writer = new BackupWriter({
       ...options,
       directory: folder,

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { ADMIN_CONTEXT } from '../../src/cluster/index.js'
-import { type Clock, Mutex, SingleFlight } from '../../src/kernel/index.js'
+import { type Clock, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { BadRequest, ServerError } from '../../src/wire/index.js'
 import type { BackupService } from './backup-service.js'
-import type { BackupReport } from './backup-status.js'
+import type { BackupReport, BackupRequest } from './backup-status.js'
 import { type BackupGap, describeGaps, isContextMissing } from './gaps.js'
 import { type ContextManifest, MANIFEST_FILES } from './manifest.js'
 import { openBackup } from './verify.js'
@@ -52,8 +52,6 @@ export class BackupScriptSessions {
   readonly #creation = new SingleFlight<Session>()
   /** The last backup for callers who may not create one, even if it failed. `endedMs` is infinite while it is running. */
   #shared: { readonly report: Promise<BackupReport>; endedMs: number } | undefined
-  /** Prevents the two kinds of backup from rejecting each other. At most one of each kind is pending. */
-  readonly #mutex = new Mutex()
 
   constructor(private readonly options: BackupScriptSessionsOptions) {}
 
@@ -115,9 +113,9 @@ export class BackupScriptSessions {
    */
   async #reportFor({ list, tenant }: BackupFileListRequest): Promise<BackupReport> {
     if (tenant === undefined) return (await this.#sessionFor(list)).report
-    const { clock } = this.options
+    const { backups, clock } = this.options
     if (this.#shared === undefined || clock.monotonicMs() - this.#shared.endedMs >= SAME_BACKUP_MS) {
-      const report = this.#write('application-backups').finally(() => {
+      const report = backups.createForTenant(this.#request('application-backups')).finally(() => {
         this.#shared!.endedMs = clock.monotonicMs()
       })
       this.#shared = { report, endedMs: Number.POSITIVE_INFINITY }
@@ -145,20 +143,18 @@ export class BackupScriptSessions {
   }
 
   async #create(): Promise<Session> {
+    const { backups, clock } = this.options
     // If this backup fails, later requests must not receive the files of the previous backup.
     this.#newest = undefined
-    const report = await this.#write('controldb-backups')
-    this.#newest = { report, endedMs: this.options.clock.monotonicMs(), lists: new Set() }
+    const { done } = await backups.start(this.#request('controldb-backups'))
+    this.#newest = { report: await done, endedMs: clock.monotonicMs(), lists: new Set() }
     return this.#newest
   }
 
   /** Sets `storedOnly` because a script chooses its own contexts, and `pruneExpired` because a script keeps its own copies of events. */
-  #write(parent: string): Promise<BackupReport> {
-    const { backups, clock } = this.options
-    return this.#mutex.run(async () => {
-      const folder = `${parent}/controldb${clock.now()}`
-      return (await backups.start({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })).done
-    })
+  #request(parent: string): BackupRequest {
+    const folder = `${parent}/controldb${this.options.clock.now()}`
+    return { folder, keep: KEEP, storedOnly: true, pruneExpired: true }
   }
 }
 

@@ -12,7 +12,7 @@ import {
   TransformationState,
   TransformRequest
 } from '../../../src/wire/generated/event.js'
-import { type GrpcService, listStreamMethod, type ServerCall } from '../../../src/wire/grpc/index.js'
+import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
   GrpcStatus,
@@ -20,7 +20,7 @@ import {
   requestDecoder,
   ServerError
 } from '../../../src/wire/index.js'
-import { emptyResponseMethod, leaderMethod } from '../methods.js'
+import { emptyResponseMethod, flowControlledMethod, leaderMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransformEventsCall } from './transform-events-call.js'
 
@@ -39,7 +39,7 @@ const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
 /** Field numbers of `TransformRequest.replace_event` and `TransformedEvent.event` in event.proto. */
 const Field = { replaceEvent: 3, event: 2 } as const
 
-interface TransformationOptions extends Pick<EventServiceOptions, 'messageBytesMax' | 'interception'> {
+interface TransformationOptions extends Omit<EventServiceOptions, 'limits'> {
   readonly isEnabled: boolean
 }
 
@@ -53,7 +53,6 @@ export function transformationService(eventStore: EventStore, options: Transform
     )
   }
   const calls = (call: ServerCall) => storeOf(call).feature(transformationFeature)
-  const preparing = { place: 'leader', operation: 'PREPARE_TRANSFORMATION' } as const
   const streams = new Set<TransformEventsCall>()
   return {
     // Fail the remaining streams at shutdown, because the Java connector never closes them, even when it is done.
@@ -68,26 +67,35 @@ export function transformationService(eventStore: EventStore, options: Transform
         )
     },
     methods: [
-      listStreamMethod(
+      flowControlledMethod(
         `${SERVICE}/Transformations`,
-        async (_, call) =>
-          (await calls(call).list()).map(each =>
-            encodeMessage(Transformation, {
-              ...each,
-              transformationId: { id: each.id },
-              state: TransformationState[each.state],
-              context: call.context,
-              appliedAt: each.appliedAtMs
-            })
-          ),
-        { ...preparing, place: 'store' }
+        'PREPARE_TRANSFORMATION',
+        options,
+        async function* (_, call) {
+          const transformations = calls(call)
+          for (
+            let page = await transformations.list();
+            page.length > 0;
+            page = await transformations.list(page.at(-1))
+          )
+            yield page.map(each =>
+              encodeMessage(Transformation, {
+                ...each,
+                transformationId: { id: each.id },
+                state: TransformationState[each.state],
+                context: call.context,
+                appliedAt: each.appliedAtMs
+              })
+            )
+        }
       ),
       leaderMethod(`${SERVICE}/StartTransformation`, 'PREPARE_TRANSFORMATION', async (request, call) => {
         const id = await calls(call).start(decodeStartTransformationRequest(request).description)
         return encodeMessage(TransformationId, { id })
       }),
       {
-        ...preparing,
+        place: 'leader',
+        operation: 'PREPARE_TRANSFORMATION',
         kind: 'bidiStream',
         path: `${SERVICE}/TransformEvents`,
         // Fail the call if its route changes. Completing it with OK would tell the client that all its requests were stored.

@@ -259,3 +259,19 @@ t.test('a script gets current files, or an error', async t => {
   await t.rejects(scripts.directory({ list: 'log', allowStale: false }), /is not current/)
   t.equal(await list('keys', CONTEXT, true), 2)
 })
+
+t.test("a tenant's backup gives way to the operator's, and does not pass for one", async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(5)
+  const volume = new BackupVolume()
+  const backups = await volume.backupsOf(tiered.nodes.node('a'))
+  const finished: string[] = []
+  const ofTenant = backups.createForTenant({ folder: 'tenant' }).finally(() => finished.push('tenant'))
+  for (let step = 0; step < 100_000 && (await volume.directories).length === 0; step++)
+    await Promise.resolve()
+  await (await backups.start({ folder: 'operator' })).done.finally(() => finished.push('operator'))
+  await ofTenant
+  t.same(finished, ['operator', 'tenant'])
+  t.match(await verifyCommand('/backups/tenant', volume.fs), { exitCode: 0 })
+  t.match(backups.status, { last: { folder: '/backups/operator' }, running: undefined, failed: undefined })
+})

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { transformationService } from '../../../plugins/eventstore/transformations/transformation-service.js'
 import { transformationFeature } from '../../../src/eventstore/index.js'
-import { TransformRequest, TransformRequestAck } from '../../../src/wire/generated/event.js'
+import { systemClock } from '../../../src/kernel/index.js'
+import { Transformation, TransformRequest, TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, OPERATIONS } from '../../../src/wire/index.js'
 import { GroupHistory } from '../../eventstore/transfer-fixture.js'
@@ -12,12 +13,18 @@ import { Caller } from '../../peers/caller.js'
 async function serve() {
   const { store, eventStore } = await openMember(disk(new GroupHistory()))
   await fill(store, 1)
-  const service = transformationService(eventStore, { isEnabled: true, messageBytesMax: 1000 })
+  const service = transformationService(eventStore, {
+    isEnabled: true,
+    messageBytesMax: 1000,
+    clock: systemClock,
+    stallTimeoutMs: 60_000
+  })
   const { path, open } = service.methods.find(({ kind }) => kind === 'bidiStream') as StreamMethod
   const caller = new Caller(path, open)
   const transformationId = { id: await store.feature(transformationFeature).start('') }
   const request = { $case: 'deleteEvent', value: { token: 0 } } as const
   return {
+    store,
     service,
     caller,
     send: (sequence: number) =>
@@ -66,3 +73,31 @@ t.test('applying and compacting require the more privileged role', async t => {
     ['ApplyTransformation', 'Compact']
   )
 })
+
+t.test(
+  'transformations are listed page by page, so a client that does not read holds only one page',
+  async t => {
+    const { store, service } = await serve()
+    const transformations = store.feature(transformationFeature)
+    const ids = [transformations.progress.newest!.id]
+    while (ids.length < 200) {
+      await transformations.cancel(ids[0]!)
+      ids.unshift(await transformations.start(''))
+    }
+    const { path, open } = service.methods.find(({ path }) =>
+      path.endsWith('/Transformations')
+    ) as StreamMethod
+    const caller = new Caller(path, open)
+    caller.isReading = false
+    caller.send('')
+    await pollUntil(() => caller.messages.length > 0)
+    for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate)
+    t.equal(caller.messages.length, 64)
+    caller.drain()
+    await pollUntil(() => caller.isOver)
+    t.same(
+      caller.messages.map(message => decodeMessage(Transformation, message).transformationId?.id),
+      ids
+    )
+  }
+)

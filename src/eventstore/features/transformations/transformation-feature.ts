@@ -52,6 +52,7 @@ const ENTRY_BYTES_MAX = 256 * 1024
 /** How long a request waits for a running compaction. Clients cannot tell when a compaction ends, and most end within this time. */
 const COMPACTION_WAIT_MS = 5000
 const POLL_INTERVAL_MS = 20
+const LIST_PAGE_SIZE = 64
 
 /** Implements the RPCs of EventTransformationService. All except `list` require the leader. A rejected request changes nothing. */
 export class TransformationApi {
@@ -69,10 +70,12 @@ export class TransformationApi {
     return this.#state
   }
 
-  /** Returns all transformations of the context, newest first. */
-  async list(): Promise<Transformation[]> {
+  /** Returns a page of up to 64 transformations, newest first. For the next page, pass the last one. The page after the oldest is empty. */
+  async list(previous?: Transformation): Promise<Transformation[]> {
+    if (previous !== undefined)
+      return this.state.read(({ stored }) => stored.before(previous.number, LIST_PAGE_SIZE))
     await this.store.caughtUp()
-    return this.state.read(state => state.list())
+    return this.state.read(state => state.list(LIST_PAGE_SIZE))
   }
 
   /** Starts a transformation and returns its id. */

@@ -110,7 +110,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   }
 
   /** Returns up to `limit` transformations, newest first. */
-  async list(limit = Number.MAX_SAFE_INTEGER): Promise<Transformation[]> {
+  async list(limit: number): Promise<Transformation[]> {
     const { newest } = this.saved
     if (newest === undefined) return []
     return limit === 1 ? [newest] : [newest, ...(await this.stored.before(newest.number, limit - 1))]
