@@ -1,7 +1,15 @@
+import { Mutex } from '../kernel/index.js'
 import { type AutoBalancedProcessors, type ProcessorIdentity, processorKey } from '../messaging/index.js'
 import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
+
+/**
+ * Limits the size of a context's auto-balanced processors as JSON, which is enough for 1,000 with ordinary names. They are part of the
+ * cluster metadata, which every node serializes at each checkpoint, and which must fit in one state transfer.
+ */
+const BALANCED_BYTES_MAX = 128 * 1024
+const PENDING_CHANGES_MAX = 1000
 
 /** Creates an `AutoBalancedProcessors` that stores the auto-balanced processors in each context's record. The context's leader balances them. */
 export function createBalancingPlan(cluster: Cluster, node: string): AutoBalancedProcessors {
@@ -13,6 +21,14 @@ export function createBalancingPlan(cluster: Cluster, node: string): AutoBalance
     if (!keysByRecord.has(record)) keysByRecord.set(record, new Set(balancedIn(record).map(processorKey)))
     return keysByRecord.get(record)!.has(processorKey(processor))
   }
+  const send = ({ context, name, tokenStoreIdentifier }: ProcessorIdentity, isBalanced: boolean) =>
+    cluster.changes.send({ kind: 'balanceProcessor', context, name, tokenStoreIdentifier, isBalanced })
+  const change = async (processor: ProcessorIdentity, isBalanced: boolean) => {
+    if (includes(processor) === isBalanced) return
+    await send(processor, isBalanced)
+    for (const oldest of excessOf(cluster.admin.metadata.find(processor.context))) await send(oldest, false)
+  }
+  const queues = new Map<string, Mutex>()
   return {
     includes,
     assignedToThisNode: () =>
@@ -22,19 +38,36 @@ export function createBalancingPlan(cluster: Cluster, node: string): AutoBalance
     // Clients send their balancing strategy on every start, to whichever node they connect to. Every node therefore accepts the request,
     // but writes to the `_admin` log only if the setting has changed.
     set: async (processor, isBalanced) => {
-      const { context, name, tokenStoreIdentifier } = processor
+      const { context } = processor
       if (cluster.admin.metadata.find(context) === undefined)
         throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
       if (includes(processor) === isBalanced) return
-      await cluster.changes.send({
-        kind: 'balanceProcessor',
-        context,
-        name,
-        tokenStoreIdentifier,
-        isBalanced
-      })
+      // One change at a time per context, so that a tenant cannot crowd out other changes to the cluster.
+      const queue = queues.get(context) ?? new Mutex()
+      if (queue.pending >= PENDING_CHANGES_MAX)
+        throw new ServerError(
+          'AXONIQ-1900',
+          `${PENDING_CHANGES_MAX} changes of a balancing strategy are already pending in context ${context}. Try again later`
+        )
+      queues.set(context, queue)
+      try {
+        await queue.run(() => change(processor, isBalanced))
+      } finally {
+        if (queue.pending === 0) queues.delete(context)
+      }
     }
   }
+}
+
+/** Returns the oldest processors that must be dropped for the rest to fit in `BALANCED_BYTES_MAX`. */
+function excessOf(record: ContextRecord | undefined): ProcessorIdentity[] {
+  if (record?.balanced === undefined) return []
+  let bytes = 0
+  const last = record.balanced.findLastIndex(processor => {
+    bytes += Buffer.byteLength(JSON.stringify(processor))
+    return bytes > BALANCED_BYTES_MAX
+  })
+  return balancedIn(record).slice(0, last + 1)
 }
 
 function balancedIn({ name: context, balanced = [] }: ContextRecord): ProcessorIdentity[] {
