@@ -9,10 +9,17 @@ const STUCK_THRESHOLDS = [
   { messages: 10, silentMs: 60_000 }
 ]
 
+/** A handler may ignore the queries that were cancelled, so its silence means nothing once it has had no work for this long. */
+const IDLE_MS = 15_000
+
 /** A period in which a handler has received messages, but has not responded to any. */
 interface Silence {
   readonly responses: number
   readonly sinceMs: number
+  /** The number of messages that the handler had received at the last check. */
+  sent: number
+  /** When the handler last received a message, or still had one to respond to. */
+  busyAtMs: number
 }
 
 /**
@@ -26,10 +33,15 @@ export function routerHealth(kind: MessageKind, router: MessageRouter, clock: Cl
   function silentMs(handler: HandlerStream): number {
     const { responses, sentSinceResponse } = handler
     const nowMs = clock.monotonicMs()
-    if (sentSinceResponse === 0) silences.delete(handler)
-    else if (silences.get(handler)?.responses !== responses)
-      silences.set(handler, { responses, sinceMs: nowMs })
-    return nowMs - (silences.get(handler)?.sinceMs ?? nowMs)
+    let silence = silences.get(handler)
+    if (silence?.responses !== responses || silence.sent === 0) {
+      silence = { responses, sinceMs: nowMs, sent: 0, busyAtMs: nowMs }
+      silences.set(handler, silence)
+    }
+    if (sentSinceResponse !== silence.sent || handler.hasUnfinishedMessages) silence.busyAtMs = nowMs
+    if (nowMs - silence.busyAtMs >= IDLE_MS) handler.sentSinceResponse = 0
+    silence.sent = handler.sentSinceResponse
+    return nowMs - silence.sinceMs
   }
 
   return {

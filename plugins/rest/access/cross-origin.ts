@@ -6,10 +6,16 @@ export const CROSS_ORIGIN_MESSAGE =
   'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header. Configure the proxy to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
 
 /**
- * GET operations that need the same protection as mutations. They transfer leadership, create a backup, or start a search. A search is
- * included because its timing can leak event data.
+ * GET operations that need the same protection as mutations. They transfer leadership, may create a backup, or start a search. A search
+ * is included because its timing can leak event data.
  */
-const MUTATING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'])
+const MUTATING: ReadonlySet<string> = new Set([
+  'RAFT_STEPDOWN',
+  'CREATE_CONTROLDB_BACKUP',
+  'LIST_BACKUP_FILENAMES',
+  'LIST_BACKUP_LOGFILES',
+  'SEARCH_EVENTS'
+])
 
 /**
  * Returns whether a mutating request comes from a page of another origin (CSRF). Browsers attach the user's credentials no matter which

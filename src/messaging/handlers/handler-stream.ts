@@ -101,6 +101,11 @@ export abstract class HandlerStream extends Handler {
     super.unsubscribe(name)
   }
 
+  /** Whether the client still has to respond to a message. It must respond to every command, but not to a cancelled query. */
+  get hasUnfinishedMessages(): boolean {
+    return this.sentSinceResponse > 0
+  }
+
   addPermits(clientId: string, permits: number): void {
     if (this.#isClosed) return
     this.#identify(clientId)

@@ -75,6 +75,10 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     super.subscribe(request)
   }
 
+  override get hasUnfinishedMessages(): boolean {
+    return this.tasks.size > 0
+  }
+
   /** Records that the handler has sent all its responses to a query. */
   complete(requestId: string): void {
     this.recordResponse()

@@ -30,13 +30,21 @@ t.test('a command handler that stops responding is named, until it responds agai
   t.match(dispatchAndWait(0, 1000), [/is stuck/])
 })
 
-t.test('a query handler is stuck even if its callers give up', async t => {
-  const { queries, clock } = queriesWith()
-  const { check } = routerHealth('query', queries, clock)
-  const stuck = new Handler(queries)
-  stuck.stream.addPermits('', 1000)
-  for (let i = 0; i < 100; i++) queries.query('default', queryRequest({ id: `${i}` }), new Caller())?.cancel()
-  check()
-  clock.advance(5000)
-  t.match(titles(check()), [/query handler .* is stuck/])
-})
+t.test(
+  'a query handler is stuck even if its callers give up, but not once it has been idle for a while',
+  async t => {
+    const { queries, clock } = queriesWith()
+    const { check } = routerHealth('query', queries, clock)
+    const stuck = new Handler(queries)
+    stuck.stream.addPermits('', 1000)
+    for (let i = 0; i < 100; i++)
+      queries.query('default', queryRequest({ id: `${i}` }), new Caller())?.cancel()
+    check()
+    clock.advance(5000)
+    t.match(titles(check()), [/query handler .* is stuck/])
+    clock.advance(10_000)
+    t.same(titles(check()), [])
+    queries.query('default', queryRequest({ id: 'next' }), new Caller())
+    t.same(titles(check()), [], 'the cancelled queries no longer count')
+  }
+)

@@ -173,7 +173,12 @@ t.test('a route receives every spelling of a boolean as true or false', async t 
 })
 
 t.test('without access control, a cross-origin page can start neither a backup nor a search', async t => {
-  for (const operation of ['CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'] as const) {
+  for (const operation of [
+    'CREATE_CONTROLDB_BACKUP',
+    'LIST_BACKUP_FILENAMES',
+    'LIST_BACKUP_LOGFILES',
+    'SEARCH_EVENTS'
+  ] as const) {
     const app = await serve(t, [{ ...ROUTE, operation }])
     for (const [headers, status] of [
       [{ 'sec-fetch-site': 'cross-site' }, 403],
