@@ -39,7 +39,11 @@ export interface KeyValueStore {
   get(key: Buffer): Promise<Buffer | undefined>
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>
   batch(): KeyValueBatch
-  /** Returns a single-use iterator over a snapshot taken when the call is made. The iterator closes when the loop exits, even early. */
+  /**
+   * Returns a single-use iterator over a snapshot taken when the call is made. The iterator closes when the loop exits, even early. If the
+   * values may be large, set `limit` and read to the end instead. After an early exit, two of the engines keep a copy of the last page
+   * until the next full garbage collection, and V8 does not count that memory when it schedules one.
+   */
   iterate(range: KeyRange): AsyncIterable<readonly [key: Buffer, value: Buffer]>
   /** Returns the estimated size of the range on disk, in bytes. */
   approximateSize(range: KeyRange): Promise<number>

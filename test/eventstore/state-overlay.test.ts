@@ -55,6 +55,26 @@ t.test('changes made while a checkpoint is being written belong to the next one'
   t.same(await overlay.get(bucket, bytes('a')), bytes('2'))
 })
 
+t.test('a range read never abandons its iterator, which would keep a copy of the last value', async t => {
+  const store = new MemoryKeyValueStore()
+  await store.open()
+  const overlay = new StateOverlay(store)
+  for (const key of 'abcde') overlay.put(bucket, bytes(key), bytes(key))
+  await checkpoint(overlay, store)
+  overlay.delete(bucket, bytes('e'))
+  const read: string[] = []
+  const iterate = store.iterate.bind(store)
+  store.iterate = async function* (range) {
+    for await (const entry of iterate(range)) {
+      read.push(`${entry[1]}`)
+      yield entry
+    }
+    read.push('end')
+  }
+  t.match(await overlay.range(bucket, { reverse: true, limit: 1 }), [{ value: bytes('d') }])
+  t.same(read, ['e', 'd', 'end'])
+})
+
 t.test('reads match a plain map after any mix of changes, checkpoints and failed checkpoints', async t => {
   const step = fc.oneof(
     fc.record({

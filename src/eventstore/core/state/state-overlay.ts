@@ -25,6 +25,8 @@ export interface OverlayItem {
 }
 
 const ENTRY_OVERHEAD_BYTES = 120
+/** A higher limit means none, because the engines read it as a 32-bit integer. */
+const LIMIT_MAX = 2 ** 30
 /** Shared by all contexts of a state store. The store has a limit on open iterators, and a group stops if its `prepare` hits that limit. */
 const CONCURRENT_RANGES_MAX = 128
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
@@ -97,14 +99,16 @@ export class StateOverlay {
     const inMemory = this.#memoryItems(bucket, range)
     const limit = range.limit ?? Number.POSITIVE_INFINITY
     const found = new Map<string, Buffer>()
-    let stored = 0
+    let tombstones = 0
+    for (const value of inMemory.values()) if (value === null) tombstones++
     const gte = range.gte === undefined ? bucket : Buffer.concat([bucket, range.gte])
     const lt = range.lt === undefined ? prefixEnd(bucket) : Buffer.concat([bucket, range.lt])
-    for await (const [key, value] of this.store.iterate({ gte, lt, reverse: range.reverse ?? false })) {
+    const bounds = { gte, lt, reverse: range.reverse ?? false }
+    // Values may be large, so the store stops at a limit, and the loop never exits early (see `KeyValueStore.iterate`).
+    const stored = this.store.iterate(limit < LIMIT_MAX ? { ...bounds, limit: limit + tombstones } : bounds)
+    for await (const [key, value] of stored) {
       const suffix = key.subarray(bucket.length).toString('latin1')
-      if (inMemory.has(suffix)) continue
-      found.set(suffix, value)
-      if (++stored >= limit) break
+      if (!inMemory.has(suffix)) found.set(suffix, value)
     }
     for (const [suffix, value] of inMemory) if (value !== null) found.set(suffix, value)
     const suffixes = [...found.keys()].sort()
