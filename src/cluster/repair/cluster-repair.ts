@@ -9,6 +9,7 @@ import {
   type RepairSources,
   subtractRanges
 } from '../../eventstore/index.js'
+import { reasonOf } from '../../kernel/index.js'
 import { MISSING_FILE_REASON, type TokenRange } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
@@ -150,10 +151,15 @@ export class ClusterRepair {
   ): Promise<RepairDirectory | undefined> {
     if (path === undefined) return undefined
     const directories = [join(path, 'contexts', directory), path]
-    if (await this.integrity.hasEventFiles(directories)) return { path, directories }
+    let problem = `found no event files in ${directories.join(' or ')}`
+    try {
+      if (await this.integrity.hasEventFiles(directories)) return { path, directories }
+    } catch (error) {
+      problem = `cannot read the repair directory (${reasonOf(error)})`
+    }
     throw new ServerError(
       'AXONIQ-2100',
-      `${this.options.node} found no event files in ${directories.join(' or ')}. Specify a backup of ${name}, or a directory with its event files, as a path on that node`
+      `${this.options.node} ${problem}. Specify a backup of ${name}, or a directory with its event files, as a path on that node`
     )
   }
 

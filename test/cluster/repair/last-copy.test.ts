@@ -57,6 +57,14 @@ t.test(
     await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
     t.equal(repair().status.corrupt[0]?.tokens, '12', 'the corruption is remembered across a restart')
     await t.rejects(repair().repair(CONTEXT, '/tuesday'), /found no event files/)
+    const list = fs.list
+    fs.list = () => Promise.reject(new Error('ENAMETOOLONG'))
+    const unreadable = repair().repair(CONTEXT, '/tuesday')
+    await t.rejects(unreadable, {
+      code: 'AXONIQ-2100',
+      message: /cannot read the repair directory \(ENAMETOOLONG/
+    })
+    fs.list = list
     await repair().repair(CONTEXT, '/monday')
     t.ok(fs.contentOf(fileOf(10)).equals(fs.contentOf(backup)))
     await assertWorking(t, tiered)
