@@ -2,7 +2,15 @@ import { checkDeliverableSize, type EventStore, scheduleFeature } from '../../sr
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
 import type { GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import { encodeMessage, LastFields, requestDecoder, ServerError } from '../../src/wire/index.js'
+import {
+  encodeMessage,
+  LastFields,
+  type MessageSchema,
+  messageSchema,
+  requestDecoder,
+  ServerError,
+  validateMessage
+} from '../../src/wire/index.js'
 import { leaderMethod } from './methods.js'
 import type { EventServiceOptions } from './service-options.js'
 
@@ -15,6 +23,15 @@ const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 /** Protobuf tags of `ScheduleEventRequest` and `RescheduleEventRequest`. */
 const ScheduleField = { instant: 8, event: 18 } as const
 const RescheduleField = { token: 10, instant: 16, event: 26 } as const
+
+const CLASSIC_SCHEMAS = {
+  schedule: messageSchema('event.ScheduleEventRequest'),
+  reschedule: messageSchema('event.RescheduleEventRequest')
+}
+const DCB_SCHEMAS = {
+  schedule: messageSchema('event.dcb.ScheduleEventRequest'),
+  reschedule: messageSchema('event.dcb.RescheduleEventRequest')
+}
 
 /** The server sets the timestamp of a scheduled event when it publishes the event. */
 const PUBLICATION_TIME_BYTES = 8
@@ -45,13 +62,14 @@ export function schedulerService(
   }
   const methodsOf = (
     service: string,
+    schemas: typeof CLASSIC_SCHEMAS,
     schedule: (request: ScheduleRequest, call: ServerCall) => Promise<string>
   ) => [
     leaderMethod(`${service}/ScheduleEvent`, 'SCHEDULE_EVENT', async (request, call) =>
-      scheduleToken(await schedule(readRequest(request, ScheduleField), call))
+      scheduleToken(await schedule(readRequest(request, schemas.schedule, ScheduleField), call))
     ),
     leaderMethod(`${service}/RescheduleEvent`, 'RESCHEDULE_EVENT', async (request, call) =>
-      scheduleToken(await schedule(readRequest(request, RescheduleField), call))
+      scheduleToken(await schedule(readRequest(request, schemas.reschedule, RescheduleField), call))
     ),
     leaderMethod(`${service}/CancelScheduledEvent`, 'CANCEL_SCHEDULED_EVENT', async (request, call) => {
       await schedules(call).cancel(decodeCancelScheduledEventRequest(request).token)
@@ -60,10 +78,10 @@ export function schedulerService(
   ]
   return {
     methods: [
-      ...methodsOf(`${PACKAGE}.EventScheduler`, ({ dueMs, event, replaces }, call) =>
+      ...methodsOf(`${PACKAGE}.EventScheduler`, CLASSIC_SCHEMAS, ({ dueMs, event, replaces }, call) =>
         schedules(call).schedule(dueMs, accepted(event, 'event', call), replaces)
       ),
-      ...methodsOf(`${PACKAGE}.dcb.DcbEventScheduler`, ({ dueMs, event, replaces }, call) =>
+      ...methodsOf(`${PACKAGE}.dcb.DcbEventScheduler`, DCB_SCHEMAS, ({ dueMs, event, replaces }, call) =>
         event === undefined && replaces !== ''
           ? schedules(call).move(dueMs, replaces)
           : schedules(call).scheduleDcbEvent(dueMs, accepted(event, 'dcbEvent', call), replaces)
@@ -74,8 +92,10 @@ export function schedulerService(
 
 function readRequest(
   request: Buffer,
+  schema: MessageSchema,
   fields: { token?: number; instant: number; event: number }
 ): ScheduleRequest {
+  validateMessage(request, schema)
   const found = new LastFields(request)
   return {
     dueMs: found.int64(fields.instant),

@@ -5,7 +5,8 @@ import { formatJavaDouble } from './scan/java-double.js'
 import { LastFields } from './scan/last-fields.js'
 import { ENTRY_TAGS, MapEntries } from './scan/map-entries.js'
 import { VALUE_TAGS } from './scan/meta-data-scan.js'
-import { TypedValueReader } from './scan/typed-values.js'
+import { wrapMessage } from './scan/splice.js'
+import { OMITTED_ENTRIES_KEY, TypedValueReader } from './scan/typed-values.js'
 
 /** Protobuf tags of `Event` (event.proto), `SerializedObject` (common.proto), and `Event` and `TaggedEvent` (dcb.proto). */
 export const ClassicTag = {
@@ -26,6 +27,13 @@ const DEFAULT_VERSION = Buffer.from('0.0.1')
 const EMPTY: Buffer = Buffer.alloc(0)
 /** Capacity for the fields that a translation usually adds. */
 const ADDED_BYTES = 64
+
+/**
+ * Translation omits the metadata entries beyond this number, which is twice what a new event may have. Earlier releases stored events with
+ * up to a million, and translating those would hold the main thread for most of a second on every read.
+ */
+const TRANSLATED_ENTRIES_MAX = 20_000
+const OMITTED_KEY = Buffer.from(OMITTED_ENTRIES_KEY)
 
 /** The type and identifier of an aggregate, as UTF-8 bytes. */
 export interface AggregateKey {
@@ -55,7 +63,8 @@ function writeMetaDataAsText(event: Buffer, writer: FieldWriter): void {
     writer.head(DcbTag.metaData, fieldBytes(entries.keyEnd - entries.keyStart) + fieldBytes(valueBytes))
     writer.field(ENTRY_TAGS.key, event, entries.keyStart, entries.keyEnd)
   }
-  while (entries.next()) {
+  for (let count = 0; count < TRANSLATED_ENTRIES_MAX; count++) {
+    if (!entries.next()) return
     const tag = value.scan(entries.valueStart, entries.valueEnd)
     if (tag === 0) continue
     if (tag === VALUE_TAGS.text || (tag === VALUE_TAGS.bytes && value.isText)) {
@@ -71,6 +80,8 @@ function writeMetaDataAsText(event: Buffer, writer: FieldWriter): void {
       writer.ascii(ENTRY_TAGS.value, text)
     }
   }
+  const omitted = entries.skipRest()
+  if (omitted > 0) writer.field(DcbTag.metaData, encodeKeyValuePair(OMITTED_KEY, Buffer.from(`${omitted}`)))
 }
 
 /**
@@ -104,7 +115,9 @@ export function toClassicEvent(
 }
 
 function writeMetaDataAsValues(event: Buffer, writer: FieldWriter): void {
-  for (const entries = new MapEntries(event, DcbTag.metaData); entries.next(); ) {
+  const entries = new MapEntries(event, DcbTag.metaData)
+  for (let count = 0; count < TRANSLATED_ENTRIES_MAX; count++) {
+    if (!entries.next()) return
     const { keyStart, keyEnd, valueStart, valueEnd } = entries
     const valueBytes = fieldBytes(valueEnd - valueStart)
     writer.head(ClassicTag.metaData, fieldBytes(keyEnd - keyStart) + fieldBytes(valueBytes))
@@ -112,6 +125,10 @@ function writeMetaDataAsValues(event: Buffer, writer: FieldWriter): void {
     writer.head(ENTRY_TAGS.value, valueBytes)
     writer.field(VALUE_TAGS.text, event, valueStart, valueEnd)
   }
+  const omitted = entries.skipRest()
+  if (omitted === 0) return
+  const value = wrapMessage(VALUE_TAGS.text >>> 3, Buffer.from(`${omitted}`))
+  writer.field(ClassicTag.metaData, encodeKeyValuePair(OMITTED_KEY, value))
 }
 
 /** Encodes the aggregate fields of a classic `Event`. Appending the result to an encoded event overrides that event's aggregate. */

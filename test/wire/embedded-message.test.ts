@@ -5,7 +5,9 @@ import {
   decodeMessage,
   encodeMessage,
   MalformedMessageError,
-  readEmbeddedMessage
+  peekField,
+  readEmbeddedMessage,
+  wrapMessage
 } from '../../src/wire/index.js'
 import { events, unknownFields } from './messages.js'
 
@@ -46,6 +48,17 @@ t.test('merges multiple occurrences of a field the way a decoder does', async t 
     { numRuns: 100 }
   )
   t.pass()
+})
+
+t.test('peeking finds a field after any number of entries, but gives up on endless repetitions', async t => {
+  const field = (number: number, text: string, times = 1) => {
+    const bytes = wrapMessage(number, Buffer.from(text))
+    return Buffer.alloc(times * bytes.length, bytes)
+  }
+  const peek = (...fields: Buffer[]) => `${peekField(Buffer.concat(fields), 7)}`
+  t.equal(peek(field(7, 'first'), field(5, 'short', 500_000), field(7, 'last')), 'last')
+  t.equal(peek(field(5, 'x'.repeat(128), 32_000), field(7, 'last')), 'last')
+  t.equal(peek(field(7, 'first', 200_000), field(7, 'last')), 'first')
 })
 
 t.test('rejects a length that overruns the message', async t => {

@@ -13,6 +13,8 @@ export const WireType = {
 } as const
 
 const GROUP_DEPTH_MAX = 100
+/** Does not count the short fields that `nextCandidate` skips, so any number of metadata entries that fits in 4 MiB stays below it. */
+const PEEKED_FIELDS_MAX = 100_000
 const TWO_POW_32 = 4294967296
 
 /**
@@ -51,11 +53,30 @@ export class FieldReader {
 
   /** Advances to the value of the next field with the given tag. Returns false if there is none. */
   find(target: number): boolean {
-    for (let tag = this.next(); tag !== 0; tag = this.next()) {
+    for (let tag = this.nextCandidate(target); tag !== 0; tag = this.nextCandidate(target)) {
       if (tag === target) return true
       this.skip(tag)
     }
     return false
+  }
+
+  /**
+   * Like `next`, but first skips the fields whose tag is not `target` and takes one byte, as does their length or varint. A message has room
+   * for two million of those, and this loop is several times faster than `skip`.
+   */
+  nextCandidate(target: number): number {
+    const { buffer, end } = this
+    let { position } = this
+    while (position + 1 < end) {
+      const tag = buffer[position] as number
+      const second = buffer[position + 1] as number
+      if (tag === target || tag < 8 || (tag | second) >= 0x80) break
+      if ((tag & 7) === WireType.varint) position += 2
+      else if ((tag & 7) === WireType.lengthDelimited && position + 2 + second <= end) position += 2 + second
+      else break
+    }
+    this.position = position
+    return this.next()
   }
 
   /** Reads a length-delimited value as a view of the buffer. */
@@ -292,15 +313,22 @@ export function readStringField(message: Buffer, field: number): string {
 
 /**
  * Returns the last value of a length-delimited field as a view, or an empty buffer if there is none. Never throws: it ignores a malformed
- * rest of the message, so that an invalid message can still be identified.
+ * rest of the message, so that an invalid message can still be identified. It also ignores the rest after a group, or after far more
+ * fields than a valid message has.
  */
 export function peekField(message: Buffer, field: number): Buffer {
   const reader = new FieldReader(message)
   let [start, end] = [0, 0]
   try {
-    while (reader.find(lengthDelimitedTag(field))) {
-      start = reader.bytes()
-      end = reader.position
+    const target = lengthDelimitedTag(field)
+    for (let fields = 0; fields < PEEKED_FIELDS_MAX; fields++) {
+      const tag = reader.nextCandidate(target)
+      if (tag === 0 || (tag & 7) === WireType.startGroup) break
+      if (tag !== target) reader.skip(tag)
+      else {
+        start = reader.bytes()
+        end = reader.position
+      }
     }
   } catch (error) {
     if (!(error instanceof MalformedMessageError)) throw error

@@ -37,6 +37,13 @@ export class MapEntries {
     return false
   }
 
+  /** Skips the remaining entries, and returns their number. */
+  skipRest(): number {
+    let count = 0
+    for (; this.#fields.find(this.tag); count++) this.#fields.bytes()
+    return count
+  }
+
   #isCopyOfCurrent(start: number, end: number): boolean {
     const { message } = this
     const distance = start - this.#entryStart

@@ -14,8 +14,8 @@ export type TypedValue = string | bigint | number | boolean | null
 const ENTRY = { key: 1, value: 2 }
 /** Tag of `SerializedObject.data` (common.proto). */
 const DATA_TAG = 26
-/** The key that reports how many entries `readMap` has left out. */
-const OMITTED_ENTRIES_KEY = 'myelin.omitted-entries'
+/** The metadata key that reports how many entries have been left out. */
+export const OMITTED_ENTRIES_KEY = 'myelin.omitted-entries'
 
 /** Reads a repeated field of typed values. Binary values are decoded as UTF-8. */
 export function readTypedList(message: Buffer, field: number): TypedValue[] {

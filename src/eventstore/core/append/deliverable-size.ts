@@ -1,10 +1,13 @@
 import {
   type AggregateKey,
+  messageSchema,
   ServerError,
   taggedAggregateKeys,
   toClassicEvent,
-  toDcbEvent
+  toDcbEvent,
+  validateMessage
 } from '../../../wire/index.js'
+import { validateClassicEvent } from './event-validation.js'
 import { asAggregateEvent } from './event-views.js'
 import { encodeWithEmptyTags, withoutFormatByte } from './stored-event.js'
 
@@ -18,17 +21,28 @@ export const DELIVERY_BYTES_MAX = 32
 const GROWTH_FACTOR_MAX = 4
 const GROWTH_BYTES_MAX = 64
 
-/** The size of each kind of message after translation for the other client API. Any context can become a DCB context later. */
+const DCB_EVENT = messageSchema('event.dcb.Event')
+
+/**
+ * The size of each kind of message after translation for the other client API. Any context can become a DCB context later. A message is
+ * validated first, because translating one with a million fields is expensive.
+ */
 const TRANSLATED_BYTES = {
   /** An `Event` of event.proto. */
-  classicEvent: (event: Buffer) => toDcbEvent(event).length,
-  /** A `TaggedEvent` in stored form. */
+  classicEvent(event: Buffer) {
+    validateClassicEvent(event)
+    return toDcbEvent(event).length
+  },
+  /** A `TaggedEvent` in stored form, which the caller has validated. */
   taggedEvent(stored: Buffer) {
     const tagged = withoutFormatByte(stored)
     return toClassicEvent(tagged, 0, longestKey(tagged)).length
   },
   /** An `Event` of dcb.proto. */
-  dcbEvent: (event: Buffer) => toClassicEvent(withoutFormatByte(encodeWithEmptyTags(event)), 0).length,
+  dcbEvent(event: Buffer) {
+    validateMessage(event, DCB_EVENT)
+    return toClassicEvent(withoutFormatByte(encodeWithEmptyTags(event)), 0).length
+  },
   /** A snapshot of either API. Snapshots are never translated. */
   snapshot: () => 0
 }
