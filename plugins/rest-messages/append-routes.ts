@@ -1,10 +1,13 @@
 import { ContextHeader, Type } from '../../src/api/index.js'
-import type { Clock } from '../../src/kernel/index.js'
+import { type Clock, yieldToEventLoop } from '../../src/kernel/index.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import { encodeEvent, type LosslessMessage, parseLossless } from './message-json.js'
 import { METHODS, singleResponse } from './methods.js'
 import { EventJson, EXAMPLE_EVENT } from './schemas.js'
+
+/** Encoding this many events takes a few milliseconds. */
+const EVENTS_PER_SLICE = 500
 
 const APPEND = {
   method: 'POST',
@@ -56,7 +59,11 @@ export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       ),
       async handle(request) {
         const exact = parseLossless<{ messages: LosslessMessage[] }>(request.text).messages
-        const events = request.body.messages.map((json, i) => encodeEvent(json, exact[i]!, clock.now()))
+        const events: Buffer[] = []
+        for (const [i, json] of request.body.messages.entries()) {
+          if (i % EVENTS_PER_SLICE === EVENTS_PER_SLICE - 1) await yieldToEventLoop(clock)
+          events.push(encodeEvent(json, exact[i]!, clock.now()))
+        }
         await singleResponse(calls.call(METHODS.appendEvent, events, request))
         return {}
       }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { CACHED_AGGREGATES_MAX } from '../../src/eventstore/core/index/indexed-segments.js'
 import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 import { event } from './store-fixture.js'
@@ -33,6 +34,31 @@ t.test(
     }
     await leader.store.feature(aggregateFeature).append([event('a', 1), event('unknown', 0)])
     await applyAfter(follower, history, () => follower.checkpoint())
+    t.same(await streamOf(follower.store), await streamOf(leader.store))
+    await leader.close()
+    await follower.close()
+  }
+)
+
+t.test(
+  'a transaction is applied even if its cached sequence number is evicted between prepare and apply',
+  async t => {
+    const { history, leader, options } = await pair()
+    const follower = await Member.open({ ...options, isLeader: false })
+    for (const id of ['a', 'second', 'last']) {
+      await leader.store.feature(aggregateFeature).append([event(id, 0, 1000, SEGMENT)])
+      await follower.sequencer.follow(history.lastIndex)
+      await follower.checkpoint()
+    }
+    const { index } = follower.store.state
+    await index.load(['a'])
+    await leader.store.feature(aggregateFeature).append([event('a', 1)])
+    await applyAfter(follower, history, async () => {
+      // Long ids fill the cache quickly.
+      const length = 16_000
+      await index.load(Array.from({ length: CACHED_AGGREGATES_MAX / 200 }, (_, i) => `${i}`.padEnd(length)))
+      index.trim()
+    })
     t.same(await streamOf(follower.store), await streamOf(leader.store))
     await leader.close()
     await follower.close()

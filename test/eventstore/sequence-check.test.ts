@@ -32,11 +32,25 @@ t.test('if the node cannot catch up, the client receives that error instead of a
   await t.rejects(Promise.resolve(check.reserve(scanOf('order', 9))), { message: 'no leader' })
 })
 
+t.test('a sequence number that another load has evicted is loaded again', async t => {
+  const highest = new Map<string, number>()
+  let loads = 0
+  const load = async () => {
+    if (++loads === 2) highest.set('order', 7)
+  }
+  const index = { highestSequence: (id: string) => highest.get(id), load } as unknown as AggregateIndex
+  const check = new SequenceReserver({ caughtUp: () => undefined }, () => index)
+  await t.rejects(Promise.resolve(check.reserve(scanOf('order', 0))), /expected 8/)
+})
+
 function indexOf(highest: ReadonlyMap<string, number>): AggregateIndex {
   const index = { highestSequence: (id: string) => highest.get(id), load: () => Promise.resolve() }
   return index as unknown as AggregateIndex
 }
 
 function scanOf(id: string, sequence: number): TransactionScan {
-  return { ranges: new Map([[id, { first: sequence, last: sequence }]]) } as unknown as TransactionScan
+  return {
+    ranges: new Map([[id, { first: sequence, last: sequence }]]),
+    idCharacters: id.length
+  } as unknown as TransactionScan
 }

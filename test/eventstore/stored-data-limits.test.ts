@@ -154,6 +154,30 @@ t.test('events beyond the limits, which earlier releases stored, can still be re
   t.equal(decodeMessage(DcbEvent, toDcbEvent(payloads)).name, 'Type')
 })
 
+t.test('translation omits the metadata entries beyond twice the limit, and counts them', t => {
+  const entries = (number: number, value: Buffer | string) =>
+    Buffer.concat(
+      Array.from({ length: 2 * ENTRIES_MAX + 7 }, (_, i) => field(number, field(1, `${i}`), field(2, value)))
+    )
+  const { metadata } = decodeMessage(DcbEvent, toDcbEvent(entries(7, field(1, 'v'))))
+  t.same([Object.keys(metadata).length, metadata['myelin.omitted-entries']], [2 * ENTRIES_MAX + 1, '7'])
+  const classic = readEventContent(toClassicEvent(field(1, entries(6, 'v')), 0)).metaData()
+  t.same([classic.size, classic.get('myelin.omitted-entries')], [2 * ENTRIES_MAX + 1, '7'])
+  t.end()
+})
+
+t.test('unknown and repeated fields are rejected before anything translates or parses them', async t => {
+  const { eventStore, store } = await Member.open(dcbDisk(undefined, LARGE_STORE))
+  const repeated = { code: 'AXONIQ-2001', message: /unknown or set more than once/ }
+  const scheduler = new DcbPort(schedulerService(eventStore, { interception: {}, messageBytesMax: MiB }))
+  await t.rejects(scheduler.call('DcbEventScheduler/ScheduleEvent', repeat(field(2), 102)), repeated)
+  t.throws(() => checkDeliverableSize('classicEvent', repeat(field(6), 200), 1000), repeated)
+  t.throws(() => checkDeliverableSize('dcbEvent', repeat(field(1), 200), 1000), repeated)
+  const criterion = field(2, repeat(field(1), 102))
+  t.throws(() => store.feature(dcbFeature).reads.decodeSelection(criterion), repeated)
+  await t.rejects(commit(store, [field(1, criterion)]), repeated)
+})
+
 /** Returns a function that gives the size of the entries proposed since this call. */
 function countLogBytes(store: ContextStore): () => number {
   let bytes = 0

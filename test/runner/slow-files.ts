@@ -63,6 +63,7 @@ export const SLOW_FILES = [
   'test/eventstore/dcb/keyed-snapshots.test.ts',
   'test/eventstore/dcb/tag-index.test.ts',
   'test/eventstore/deleted-events.test.ts',
+  'test/eventstore/large-transactions.test.ts',
   'test/eventstore/lost-state.test.ts',
   'test/eventstore/old-aggregates.test.ts',
   'test/eventstore/rebuilt-indexes.test.ts',

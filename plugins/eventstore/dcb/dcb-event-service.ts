@@ -110,7 +110,7 @@ async function* sourceFromSnapshot(
   call: ServerCall
 ): AsyncGenerator<Buffer[]> {
   const { reads } = store.feature(dcbFeature)
-  const { criteria } = reads.decodeSelection(request)
+  const { criteria } = reads.decodeSelection(request, 'fromSnapshot')
   const last = await store.feature(keyedSnapshotFeature).last(readSnapshotRequest(request).key)
   if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
   const from = last === undefined ? 0 : Number(last.sequence) + 1

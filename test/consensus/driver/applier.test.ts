@@ -3,7 +3,11 @@ import { EntryKind, Message, MessageType } from '../../../src/consensus/core/ind
 import { Applier } from '../../../src/consensus/driver/apply/applier.js'
 
 /** Applies one batch to a state at index 5, and returns what happened to its entries. */
-function applyAtFive(entries: readonly (readonly [index: number, kind: number])[]): string[] {
+function applyAtFive(
+  entries: readonly (readonly [index: number, kind: number])[],
+  data = Buffer.of(1),
+  untilMs = 1
+): string[] {
   const calls: string[] = []
   const state = { index: 5 }
   const applier: Applier = new Applier({
@@ -30,9 +34,9 @@ function applyAtFive(entries: readonly (readonly [index: number, kind: number])[
     now: () => 0
   })
   const batch = new Message(MessageType.storageApply)
-  batch.entries = entries.map(([index, kind]) => ({ index, kind, term: 1, data: Buffer.of(1) }))
+  batch.entries = entries.map(([index, kind]) => ({ index, kind, term: 1, data }))
   applier.add(batch)
-  applier.apply(1)
+  applier.apply(untilMs)
   return calls
 }
 
@@ -47,6 +51,12 @@ t.test('entries that an installed state covers are not applied again', async t =
     ]),
     ['pass 4', 'apply 6']
   )
+})
+
+t.test('the deadline is checked after each large entry', async t => {
+  const entries = [6, 7].map(index => [index, normal] as const)
+  t.same(applyAtFive(entries, Buffer.alloc(1024 * 1024), 0), ['apply 6'])
+  t.same(applyAtFive(entries, Buffer.of(1), 0), ['apply 6', 'apply 7'])
 })
 
 t.test('a gap between entries stops the group', async t => {

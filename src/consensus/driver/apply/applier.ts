@@ -17,6 +17,8 @@ export interface ApplierDeps {
 
 /** Number of iterations of the apply loop between deadline checks. */
 const CHECK_EVERY = 16
+/** An entry of this size may take milliseconds, so the deadline is also checked after it. */
+const LARGE_ENTRY_BYTES = 16 * 1024
 
 /** Applies committed entries in order, exactly once. It runs synchronously unless it has to wait for the state machine or an fsync. */
 export class Applier implements ApplyTask {
@@ -68,6 +70,7 @@ export class Applier implements ApplyTask {
       const entry = batch.entries[this.#position]
       if (entry === undefined) this.#endBatch(batch)
       else this.#applyNext(entry)
+      if (entry !== undefined && entry.data.length >= LARGE_ENTRY_BYTES) steps = CHECK_EVERY - 1
     }
     return false
   }

@@ -49,18 +49,17 @@ export function checkTransactionEntries(entries: number, limits: AppendLimits): 
   )
 }
 
-/** Returns AXONIQ-2001 if the events have too many very long aggregate ids. Call it before the ids are put into any map. */
-export function checkLongAggregateIds(events: readonly Buffer[]): ServerError | undefined {
-  const ids: string[] = []
-  for (const event of events) {
-    const id = event.length > LONG_ID_LENGTH ? scanEvent(event).aggregateIdentifier : ''
-    if (id.length > LONG_ID_LENGTH && !ids.includes(id) && ids.push(id) > LONG_IDS_MAX)
-      return new ServerError(
-        'AXONIQ-2001',
-        `A transaction may have at most ${LONG_IDS_MAX} aggregates whose identifier exceeds ${LONG_ID_LENGTH} characters; split it into smaller transactions`
-      )
-  }
-  return undefined
+/**
+ * Returns AXONIQ-2001 if a transaction has too many very long aggregate ids. Call it for each event with the same `ids`, which collects
+ * them, before the ids are put into any map.
+ */
+export function checkLongAggregateId(event: Buffer, ids: string[]): ServerError | undefined {
+  const id = event.length > LONG_ID_LENGTH ? scanEvent(event).aggregateIdentifier : ''
+  if (id.length <= LONG_ID_LENGTH || ids.includes(id) || ids.push(id) <= LONG_IDS_MAX) return undefined
+  return new ServerError(
+    'AXONIQ-2001',
+    `A transaction may have at most ${LONG_IDS_MAX} aggregates whose identifier exceeds ${LONG_ID_LENGTH} characters; split it into smaller transactions`
+  )
 }
 
 export function checkAggregates(scan: TransactionScan): ServerError | undefined {

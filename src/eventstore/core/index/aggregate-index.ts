@@ -65,12 +65,20 @@ export class AggregateIndex {
     return this.#sequenceCache.get(aggregateId) ?? this.#prepared.get(mapKey(aggregateId))
   }
 
-  /** Loads the sequence numbers that the next entry needs, and pins them until it is applied. */
-  async prepare(aggregateIds: readonly string[]): Promise<void> {
-    while (!this.#pin(aggregateIds)) await this.load(aggregateIds)
+  /**
+   * Loads the sequence numbers that the next entry needs, and pins them until it is applied. Returns undefined if none had to be loaded.
+   * Those are pinned too, because the entry may have to wait for something else.
+   */
+  prepare(aggregateIds: readonly string[]): Promise<void> | undefined {
+    return this.#pin(aggregateIds)
+      ? undefined
+      : this.load(aggregateIds).then(() => this.prepare(aggregateIds))
   }
 
-  /** Loads the highest sequence numbers of these aggregates from the state store, unless they are already in memory. */
+  /**
+   * Loads the highest sequence numbers of these aggregates from the state store, unless they are already in memory. Another load may evict
+   * them before the caller continues, so the caller must load again if `highestSequence` still returns undefined.
+   */
   async load(aggregateIds: readonly string[]): Promise<void> {
     // Rejected appends load numbers too, and nothing is applied that would trim the cache after them.
     this.trim()
@@ -174,13 +182,15 @@ export class AggregateIndex {
 
   /** Pins the sequence numbers for the next entry. Returns false if any of them must be loaded first. */
   #pin(aggregateIds: readonly string[]): boolean {
-    const prepared = new Map<MapKey, number>()
+    let prepared: Map<MapKey, number> | undefined
     for (const id of aggregateIds) {
+      if (this.#active.has(id)) continue
       const highest = this.highestSequence(id)
       if (highest === undefined) return false
+      prepared ??= new Map()
       prepared.set(mapKey(id), highest)
     }
-    this.#prepared = prepared
+    this.#prepared = prepared ?? NOTHING
     return true
   }
 

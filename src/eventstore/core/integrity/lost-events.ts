@@ -12,6 +12,7 @@ import {
 import { scanFrames } from '../append/transaction-scan.js'
 import type { CoreDeps } from '../event-store-options.js'
 import { decodeRun } from '../index/extent-index.js'
+import { type MapKey, mapKey } from '../index/map-key.js'
 import { BUCKET_BYTES, bucketForContext, bucketRange, decodeSortable, KeyKind } from '../state/keys.js'
 import { type LostEventIdentity, placeholderFrames } from './placeholders.js'
 import type { PlaceholderScope } from './repairable-files.js'
@@ -132,17 +133,17 @@ async function findGaps(
 ): Promise<Gap[]> {
   if (summary.fileLength > summary.dataLength) return []
   const jumps: { aggregateId: string; from: number; to: number; after: number; before: number }[] = []
-  const last = new Map<string, { readonly sequenceNumber: number; readonly position: number }>()
+  const last = new Map<MapKey, { readonly sequenceNumber: number; readonly position: number }>()
   const file = await fs.open(path, 'read')
   await scanFile(file, summary, (record, at) => {
     const { aggregateIds, sequenceNumbers, frameOffsets } = scanFrames(record.events, record.count)
     for (const [i, aggregateId] of aggregateIds.entries()) {
       if (aggregateId === undefined) continue
-      const { sequenceNumber: from = -1, position: after = 0 } = last.get(aggregateId) ?? {}
+      const { sequenceNumber: from = -1, position: after = 0 } = last.get(mapKey(aggregateId)) ?? {}
       const to = sequenceNumbers[i]!
       const position = at + RECORD_HEADER_BYTES + frameOffsets[i]!
       if (to > from + 1) jumps.push({ aggregateId, from, to, after, before: position })
-      last.set(aggregateId, { sequenceNumber: to, position })
+      last.set(mapKey(aggregateId), { sequenceNumber: to, position })
     }
   }).finally(() => file.close())
   const gaps: Gap[] = []

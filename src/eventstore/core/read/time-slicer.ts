@@ -19,7 +19,7 @@ export interface Cancellable {
 
 /** Splits one long task into time slices, so that other work can run in between. */
 export class TimeSlicer {
-  #budget = SLICE_COST
+  #budget: number
   #hasPermit = false
 
   /**
@@ -29,12 +29,20 @@ export class TimeSlicer {
   constructor(
     private readonly caller: Cancellable,
     private readonly clock: Clock,
-    private readonly scheduler?: SearchScheduler
-  ) {}
+    private readonly scheduler?: SearchScheduler,
+    private readonly sliceCost = SLICE_COST
+  ) {
+    this.#budget = sliceCost
+  }
 
   /** Whether the task holds a scheduler permit. Other searches may be waiting for the permit, so the task should call `release` soon. */
   get hasPermit(): boolean {
     return this.#hasPermit
+  }
+
+  /** Whether the current slice is used up. */
+  get isSpent(): boolean {
+    return this.#budget <= 0
   }
 
   /** Charges `cost` to the current slice. Returns true if the slice is used up, in which case the task must await `pause`. */
@@ -56,7 +64,7 @@ export class TimeSlicer {
   /** Like `pause`, but waits only for the next event loop tick, and not for other searches. */
   async yield(): Promise<void> {
     await yieldToEventLoop(this.clock)
-    this.#beginSlice(SLICE_COST)
+    this.#beginSlice(this.sliceCost)
   }
 
   /** Releases the scheduler permit, if the task holds one. */

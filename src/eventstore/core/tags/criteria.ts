@@ -2,11 +2,13 @@ import {
   encodeInt64Fields,
   encodeKeyValuePair,
   FieldReader,
+  type MessageSchema,
   ServerError,
+  validateMessageWithList,
   wrapMessage
 } from '../../../wire/index.js'
-import type { TimeSlicer } from '../read/time-slicer.js'
-import { readNameTerm, readTagTerm, type Term } from './terms.js'
+import { type TimeSlicer, WorkCost } from '../read/time-slicer.js'
+import { encodeTerm, readNameTerm, readTagTerm, type Term } from './terms.js'
 
 /** Matches an event that has all of the `tags` and, unless `names` is empty, one of the `names`. */
 export interface Criterion {
@@ -65,32 +67,82 @@ const OBJECT_BYTES_MAX = 4 * 1024 * 1024
  * treated as 0. Throws AXONIQ-2001 if there are more than `termsMax` tags and names.
  */
 export function readEventQuery(message: Buffer, termsMax = Number.POSITIVE_INFINITY): EventQuery {
-  const reader = new FieldReader(message)
-  const criteria: Criterion[] = []
-  let from = 0
-  let terms = 0
-  let matchesAll = false
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === SelectionField.from) from = Math.max(0, reader.int64())
-    else if (field === SelectionField.criterion) {
-      const criterion = readCriterion(reader.message(), termsMax - terms)
-      const size = criterion.tags.length + criterion.names.length
-      terms += Math.max(1, size)
-      if (terms > termsMax) throw tooManyTerms(termsMax)
-      matchesAll ||= size === 0
-      criteria.push(criterion)
-    } else reader.skip(field)
-  }
-  return { from, criteria: matchesAll ? [] : criteria }
+  const query = new EventQueryReader(message, termsMax)
+  while (query.next() > 0);
+  return query.result
 }
 
-/** Encodes a `ConsistencyCondition` that fails if any event at or after `from` has one of `tags`, which must not be empty. */
-export function encodeAnyTagCondition(from: number, tags: readonly { key: Buffer; value: Buffer }[]): Buffer {
-  const criteria = tags.map(({ key, value }) => {
+/** Like `readEventQuery`, for a message from a client. It is validated first, so that unknown and repeated fields cost little. */
+export function readClientQuery(message: Buffer, schema: MessageSchema, termsMax: number): EventQuery {
+  validateMessageWithList(message, schema, message.length)
+  return readEventQuery(message, termsMax)
+}
+
+/** Like `readEventQuery` without a limit, but in time slices. The condition of an aggregate append may be as large as a transaction. */
+export async function readEventQueryInSlices(message: Buffer, slicer: TimeSlicer): Promise<EventQuery> {
+  const query = new EventQueryReader(message, Number.POSITIVE_INFINITY)
+  for (let bytes = query.next(); bytes > 0; bytes = query.next())
+    if (slicer.spend(WorkCost.event + bytes)) await slicer.pause()
+  return query.result
+}
+
+/** Parses a query field by field. */
+class EventQueryReader {
+  readonly #reader: FieldReader
+  readonly #criteria: Criterion[] = []
+  #from = 0
+  #terms = 0
+  #matchesAll = false
+
+  constructor(
+    message: Buffer,
+    private readonly termsMax: number
+  ) {
+    this.#reader = new FieldReader(message)
+  }
+
+  get result(): EventQuery {
+    return { from: this.#from, criteria: this.#matchesAll ? [] : this.#criteria }
+  }
+
+  /** Reads the next field, and returns its size in bytes. Returns 0 at the end. */
+  next(): number {
+    const reader = this.#reader
+    const start = reader.position
+    const field = reader.next()
+    if (field === SelectionField.from) this.#from = Math.max(0, reader.int64())
+    else if (field === SelectionField.criterion)
+      this.#add(readCriterion(reader.message(), this.termsMax - this.#terms))
+    else if (field !== 0) reader.skip(field)
+    return reader.position - start
+  }
+
+  #add(criterion: Criterion): void {
+    const size = criterion.tags.length + criterion.names.length
+    this.#terms += Math.max(1, size)
+    if (this.#terms > this.termsMax) throw tooManyTerms(this.termsMax)
+    this.#matchesAll ||= size === 0
+    this.#criteria.push(criterion)
+  }
+}
+
+/** Builds a condition that fails if any event has one of the added tags. */
+export class AnyTagCondition {
+  readonly #criteria: Criterion[] = []
+  readonly #encoded: Buffer[] = []
+
+  add(key: Buffer, value: Buffer): void {
     const tag = wrapMessage(CriterionField.tag >>> 3, encodeKeyValuePair(key, value))
-    return wrapMessage(SelectionField.criterion >>> 3, wrapMessage(TAGS_AND_NAMES >>> 3, tag))
-  })
-  return Buffer.concat([encodeInt64Fields([from], SelectionField.from >>> 3), ...criteria])
+    this.#encoded.push(wrapMessage(SelectionField.criterion >>> 3, wrapMessage(TAGS_AND_NAMES >>> 3, tag)))
+    this.#criteria.push({ tags: [encodeTerm(value, key)], names: [] })
+  }
+
+  /** Returns the condition for the events at or after `from`, or undefined if no tag has been added. */
+  finish(from: number): AppendCondition | undefined {
+    if (this.#criteria.length === 0) return undefined
+    const bytes = Buffer.concat([encodeInt64Fields([from], SelectionField.from >>> 3), ...this.#encoded])
+    return { from, criteria: this.#criteria, bytes }
+  }
 }
 
 /** Estimates, without parsing a message, the maximum number of bytes that the message and its parsed criteria will occupy in memory. */

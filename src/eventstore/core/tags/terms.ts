@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { FieldReader, readAggregateKey, readPayloadType } from '../../../wire/index.js'
 import { isTagged, withoutFormatByte } from '../append/stored-event.js'
 
@@ -128,7 +128,14 @@ function writeField(source: Buffer, span: Span, offset: number): number {
   let at = offset + 1
   if (end - start > FIELD_BYTES_MAX) {
     SCRATCH[offset] = HASHED
-    return at + createHash('sha256').update(source.subarray(start, end)).digest().copy(SCRATCH, at)
+    // A digest as a string needs no native allocation, which would take longer than the hashing.
+    const digest = hash(
+      'sha256',
+      new Uint8Array(source.buffer, source.byteOffset + start, end - start),
+      'binary'
+    )
+    for (let i = 0; i < HASH_BYTES; i++) SCRATCH[at++] = digest.charCodeAt(i)
+    return at
   }
   SCRATCH[offset] = end - start
   for (let i = start; i < end; i++) SCRATCH[at++] = source[i]!

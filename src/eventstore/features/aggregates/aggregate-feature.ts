@@ -1,11 +1,12 @@
 import { withSnapshotFlag } from '../../../wire/index.js'
 import {
   checkAggregates,
-  checkLongAggregateIds,
+  checkLongAggregateId,
   checkTransactionEntries,
   checkTransactionSize,
   isValidAggregateId
 } from '../../core/append/append-limits.js'
+import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import { validateClassicEvent } from '../../core/append/event-validation.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
@@ -63,19 +64,24 @@ export class AggregateApi {
     const { dcb } = this.deps
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
     throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
+    const slicer = appendSlicer(store.options.clock)
+    const longIds: string[] = []
     let entries = 0
     for (const event of events) {
+      if (slicer.spend(passCost(1, event.length))) await slicer.yield()
       entries += validateClassicEvent(event)
-      throwIfServerError(checkTransactionEntries(entries, store.limits))
+      throwIfServerError(
+        checkTransactionEntries(entries, store.limits) ?? checkLongAggregateId(event, longIds)
+      )
     }
-    throwIfServerError(checkLongAggregateIds(events))
     const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
-    const scan = state.current.scan(entry)
+    const scanning = state.current.scan(entry)
+    const scan = scanning instanceof Promise ? await scanning : scanning
     throwIfServerError(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
-    const slicer = store.createTimeSlicer(caller)
-    return new DcbAggregateAppend({ store, state, appends: dcb.appends }, { events, scan }, slicer).run()
+    const deps = { store, state, appends: dcb.appends }
+    return new DcbAggregateAppend(deps, { events, scan }, store.createTimeSlicer(caller)).run()
   }
 
   /**

@@ -1,7 +1,13 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import type { TransactionRecord } from '../../../storage/index.js'
 import type { ServerError } from '../../../wire/index.js'
-import { hasClassicEvents, scanFrames, type TransactionScan } from '../../core/append/transaction-scan.js'
+import { appendSlicer } from '../../core/append/append-slicer.js'
+import {
+  hasClassicEvents,
+  scanFrames,
+  scanFramesInSlices,
+  type TransactionScan
+} from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
@@ -12,7 +18,7 @@ import type {
   MatchedEvent
 } from '../../core/tags/criteria.js'
 import { readEventCount, readEventFrames } from './append-entry.js'
-import { checkSequences } from './sequence-reserver.js'
+import { checkSequence, checkSequences, hasManyAggregates, lookupCost } from './sequence-reserver.js'
 
 /** The aggregate state's dependencies on other features. They are used in DCB contexts, where aggregate events are looked up by tag. */
 export interface AggregateStateDeps {
@@ -44,6 +50,8 @@ export const CONTEXT_CONVERTED = 'converted'
 /** Applies classic appends. A transaction is stored only if it continues the sequence of each of its aggregates without a gap. */
 export class AggregateState implements FeatureState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
+  /** Set if the next entry is large, so that `prepare` has checked its sequence numbers. The state does not change until `apply`. */
+  #checked: { readonly refusal: ServerError | undefined } | undefined
 
   constructor(
     readonly context: StateServices,
@@ -53,16 +61,22 @@ export class AggregateState implements FeatureState<number | undefined> {
   ) {}
 
   prepare(_header: EntryHeader, data: Buffer): Promise<void> | undefined {
-    return this.prepareSequences([...this.scan(data).ranges.keys()])
+    this.#checked = undefined
+    const scan = this.scan(data)
+    if (scan instanceof Promise || hasManyAggregates(scan)) return this.#prepareLarge(scan)
+    return this.prepareSequences([...scan.ranges.keys()])
   }
 
   apply(
     { storedAtMs }: EntryHeader,
     entry: CommittedEntry
   ): AppendResult | ServerError | typeof CONTEXT_CONVERTED {
-    const scan = this.scan(entry.data)
+    const frames = readEventFrames(entry.data)
+    const scan = this.#scans.get(entry.data) ?? scanFrames(frames, readEventCount(entry.data))
     if (this.classicEnd !== undefined && scan.ranges.size > 0) return CONTEXT_CONVERTED
-    return this.append(entry, { storedAtMs, frames: readEventFrames(entry.data), scan })
+    const transaction = { storedAtMs, frames, scan }
+    if (this.#checked === undefined) return this.append(entry, transaction)
+    return this.#checked.refusal ?? this.context.storeEvents(entry, transaction)
   }
 
   eventsStored(record: TransactionRecord): void {
@@ -86,11 +100,7 @@ export class AggregateState implements FeatureState<number | undefined> {
 
   /** Loads the highest sequence number of each of these aggregates, so that `apply` does not have to wait for a read. */
   prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined {
-    const { index } = this.context
-    for (const id of aggregateIds) {
-      if (index.highestSequence(id) === undefined) return index.prepare(aggregateIds)
-    }
-    return undefined
+    return this.context.index.prepare(aggregateIds)
   }
 
   /** Stores the transaction, or returns AXONIQ-2000 on a sequence number conflict. Call `prepareSequences` for its aggregates first. */
@@ -101,12 +111,41 @@ export class AggregateState implements FeatureState<number | undefined> {
   }
 
   /** Scans the events of an entry. The result is cached, so that the proposer, `prepare` and `apply` share one scan. */
-  scan(entry: Buffer): TransactionScan {
+  scan(entry: Buffer): TransactionScan | Promise<TransactionScan> {
     const cached = this.#scans.get(entry)
     if (cached !== undefined) return cached
-    const scan = scanFrames(readEventFrames(entry), readEventCount(entry))
+    const scan = scanFramesInSlices(readEventFrames(entry), readEventCount(entry), this.context.options.clock)
+    return scan instanceof Promise
+      ? scan.then(done => this.#remember(entry, done))
+      : this.#remember(entry, scan)
+  }
+
+  #remember(entry: Buffer, scan: TransactionScan): TransactionScan {
     this.#scans.set(entry, scan)
     return scan
+  }
+
+  async #prepareLarge(scan: TransactionScan | Promise<TransactionScan>): Promise<void> {
+    this.#checked = { refusal: await this.#checkInSlices(await scan) }
+  }
+
+  /** Returns the same result as `checkSequences`, but loads and checks the aggregates in slices. */
+  async #checkInSlices(scan: TransactionScan): Promise<ServerError | undefined> {
+    const { index, options } = this.context
+    if (scan.conflict !== undefined) return checkSequences(scan, index)
+    const slicer = appendSlicer(options.clock)
+    const ids = [...scan.ranges.keys()]
+    for (let start = 0, end = 0; start < ids.length; start = end) {
+      await slicer.yield()
+      while (end < ids.length && !slicer.spend(lookupCost(1, ids[end++]!.length)));
+      const slice = ids.slice(start, end)
+      await index.prepare(slice)
+      for (const id of slice) {
+        const refusal = checkSequence(id, scan.ranges.get(id)!.first, index)
+        if (refusal !== undefined) return refusal
+      }
+    }
+    return undefined
   }
 }
 

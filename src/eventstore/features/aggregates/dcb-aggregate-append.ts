@@ -1,16 +1,17 @@
 import { readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
+import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
-import type { TimeSlicer } from '../../core/read/time-slicer.js'
+import { type MapKey, mapKey } from '../../core/index/map-key.js'
+import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import {
+  AnyTagCondition,
   type AppendCondition,
-  type ConditionCheckProgress,
-  encodeAnyTagCondition,
-  readEventQuery
+  type ConditionCheckProgress
 } from '../../core/tags/criteria.js'
 import { AGGREGATE_TAG_KEY } from '../../core/tags/terms.js'
 import type { AggregateState } from './aggregate-state.js'
@@ -29,7 +30,7 @@ export interface ConditionalAppender {
 }
 
 interface DcbAggregateAppendDeps {
-  readonly store: Pick<ApiServices, 'limits' | 'caughtUp'>
+  readonly store: Pick<ApiServices, 'limits' | 'caughtUp' | 'options'>
   readonly state: LiveState<AggregateState>
   readonly appends: ConditionalAppender
 }
@@ -51,29 +52,33 @@ interface CheckFailed {
  */
 export class DcbAggregateAppend {
   /** The aggregate types that the transaction declares, by aggregate id. */
-  readonly #types = new Map<string, Buffer[]>()
+  readonly #types = new Map<MapKey, Buffer[]>()
+  /** Slices the work that grows with the transaction. The constructor's `slicer` is for searches. */
+  readonly #work: TimeSlicer
 
   constructor(
     private readonly deps: DcbAggregateAppendDeps,
     private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
     private readonly slicer: TimeSlicer
   ) {
-    const { events, scan } = transaction
-    for (const id of scan.ranges.keys()) this.#types.set(id, [])
-    scan.aggregateIds.forEach((id, i) => {
-      if (id !== undefined) this.#types.get(id)!.push(readAggregateKey(events[i]!)!.type)
-    })
+    this.#work = appendSlicer(deps.store.options.clock)
   }
 
   /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
   async run(): Promise<number> {
     const { store, appends } = this.deps
-    const { events } = this.transaction
+    const { events, scan } = this.transaction
+    const stored: Buffer[] = []
+    for (const [i, event] of events.entries()) {
+      if (this.#work.spend(passCost(2, event.length))) await this.#work.yield()
+      stored.push(encodeAggregateApiEvent(event))
+      const id = scan.aggregateIds[i]
+      if (id !== undefined) this.#declareType(id, readAggregateKey(event)!.type)
+    }
     const { checked, condition } = await this.#check()
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
     throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
-    const request = { condition, events: events.map(encodeAggregateApiEvent) }
-    const outcome = await appends.append(request, this.slicer, checked)
+    const outcome = await appends.append({ condition, events: stored }, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
     await this.#check()
@@ -81,6 +86,12 @@ export class DcbAggregateAppend {
       'AXONIQ-2000',
       `Invalid sequence number: event ${outcome.conflict} was added to the aggregate during the append. Reload the aggregate`
     )
+  }
+
+  #declareType(aggregateId: string, type: Buffer): void {
+    const types = this.#types.get(mapKey(aggregateId))
+    if (types === undefined) this.#types.set(mapKey(aggregateId), [type])
+    else if (!types.at(-1)!.equals(type)) types.push(type)
   }
 
   async #check(): Promise<CheckPassed> {
@@ -98,22 +109,23 @@ export class DcbAggregateAppend {
 
   async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
     const checked = state.deps.dcb.position
-    const tags: { key: Buffer; value: Buffer }[] = []
+    const condition = new AnyTagCondition()
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
       const aggregate = new TaggedAggregate(state, aggregateId, this.slicer)
       const declared = first === 0 ? [] : await aggregate.declaredTypes()
-      const types = distinctTypes([...declared, ...this.#types.get(aggregateId)!])
+      const types = distinctTypes([...declared, ...this.#types.get(mapKey(aggregateId))!])
       const failure =
         (await checkSequence(aggregate, types, first)) ??
         (first > 0 && declared.length === 0 ? await checkType(aggregate, types, first) : undefined)
       if (failure !== undefined) return failure
-      for (const key of [AGGREGATE_TAG_KEY, ...types]) tags.push({ key, value: aggregate.id })
+      for (const key of [AGGREGATE_TAG_KEY, ...types]) {
+        condition.add(key, aggregate.id)
+        if (this.#work.spend(WorkCost.key + key.length + aggregate.id.length)) await this.#work.yield()
+      }
       from = Math.min(from, Math.max(first, aggregate.start))
     }
-    if (tags.length === 0) return { checked, condition: undefined }
-    const bytes = encodeAnyTagCondition(from, tags)
-    return { checked, condition: { ...readEventQuery(bytes), bytes } }
+    return { checked, condition: condition.finish(from) }
   }
 }
 

@@ -1,8 +1,10 @@
 import { ServerError } from '../../../wire/index.js'
+import { APPEND_SLICE_COST } from '../../core/append/append-slicer.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
+import { WorkCost } from '../../core/read/time-slicer.js'
 
 /** The sequence number reservations held by one transaction. */
 export type TransactionReservations = readonly (readonly [aggregateId: string, SequenceReservation])[]
@@ -26,8 +28,12 @@ export class SequenceReserver {
     private readonly index: () => AggregateIndex
   ) {}
 
-  /** Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 unless they directly follow the stored or reserved ones. */
+  /**
+   * Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 unless they directly follow the stored or reserved ones. A
+   * transaction with too many aggregates for one time slice reserves nothing, and is checked only when it is applied.
+   */
   reserve(scan: TransactionScan): TransactionReservations | Promise<TransactionReservations> {
+    if (hasManyAggregates(scan)) return []
     const isKnown = !this.#isCold(scan)
     if (isKnown && this.#conflict(scan) === undefined) return this.#reserveAll(scan)
     return this.#reserveLater(scan)
@@ -46,19 +52,14 @@ export class SequenceReserver {
   }
 
   async #reserveLater(scan: TransactionScan): Promise<TransactionReservations> {
-    await this.#load(scan)
-    if (this.#conflict(scan) !== undefined) {
+    for (let isCaughtUp = false; ; isCaughtUp = true) {
+      while (this.#isCold(scan)) await this.index().load([...scan.ranges.keys()])
+      const conflict = this.#conflict(scan)
+      if (conflict === undefined) return this.#reserveAll(scan)
+      if (isCaughtUp) throw conflict
       // A follower or a new leader may not yet have applied an append that another node has already acknowledged to the client.
       await this.store.caughtUp()
-      await this.#load(scan)
     }
-    const conflict = this.#conflict(scan)
-    if (conflict !== undefined) throw conflict
-    return this.#reserveAll(scan)
-  }
-
-  #load(scan: TransactionScan): Promise<void> | undefined {
-    return this.#isCold(scan) ? this.index().load([...scan.ranges.keys()]) : undefined
   }
 
   #isCold(scan: TransactionScan): boolean {
@@ -66,10 +67,11 @@ export class SequenceReserver {
     return false
   }
 
+  /** Call this only in the same tick in which `#isCold` has returned false. */
   #conflict(scan: TransactionScan): Error | undefined {
     for (const [aggregateId, { first }] of scan.ranges) {
-      const highest = this.#highest(aggregateId)
-      if (highest !== undefined && first !== highest + 1)
+      const highest = this.#highest(aggregateId)!
+      if (first !== highest + 1)
         return invalidSequenceError({ aggregateId, expected: highest + 1, actual: first })
     }
     return undefined
@@ -101,15 +103,35 @@ export class SequenceReserver {
  */
 export function checkSequences(scan: TransactionScan, index: AggregateIndex): ServerError | undefined {
   if (scan.conflict !== undefined) return invalidSequenceError(scan.conflict)
-  for (const [aggregateId, range] of scan.ranges) {
-    const highest = index.highestSequence(aggregateId)
-    if (highest === undefined)
-      throw new Error(`the highest sequence number of ${aggregateId} was not loaded before the check`)
-    if (range.first !== highest + 1) {
-      return invalidSequenceError({ aggregateId, expected: highest + 1, actual: range.first })
-    }
+  for (const [aggregateId, { first }] of scan.ranges) {
+    const refusal = checkSequence(aggregateId, first, index)
+    if (refusal !== undefined) return refusal
   }
   return undefined
+}
+
+/** Like `checkSequences`, for one aggregate whose first new sequence number is `first`. */
+export function checkSequence(
+  aggregateId: string,
+  first: number,
+  index: AggregateIndex
+): ServerError | undefined {
+  const highest = index.highestSequence(aggregateId)
+  if (highest === undefined)
+    throw new Error(`the highest sequence number of ${aggregateId} was not loaded before the check`)
+  return first === highest + 1
+    ? undefined
+    : invalidSequenceError({ aggregateId, expected: highest + 1, actual: first })
+}
+
+/** Returns the cost of loading and checking the sequence numbers of some aggregates, in the units of `WorkCost`. */
+export function lookupCost(aggregates: number, idCharacters: number): number {
+  return aggregates * WorkCost.block + idCharacters / 2
+}
+
+/** Returns whether checking a transaction's sequence numbers takes more than one time slice. */
+export function hasManyAggregates({ ranges, idCharacters }: TransactionScan): boolean {
+  return lookupCost(ranges.size, idCharacters) > APPEND_SLICE_COST
 }
 
 /** Creates the error for a sequence number conflict. Do not change its text: clients match it, and failed schedules store it. */

@@ -1,4 +1,10 @@
-import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
+import {
+  encodeInt64Fields,
+  FieldReader,
+  GrpcStatus,
+  messageSchema,
+  ServerError
+} from '../../../wire/index.js'
 import {
   type AppendLimits,
   checkTransactionEntries,
@@ -6,11 +12,13 @@ import {
 } from '../../core/append/append-limits.js'
 import { encodeTaggedEvent, withoutFormatByte } from '../../core/append/stored-event.js'
 import { throwIfServerError } from '../../core/storage-error.js'
-import { type AppendCondition, readEventQuery } from '../../core/tags/criteria.js'
+import { type AppendCondition, readClientQuery } from '../../core/tags/criteria.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
 const RequestField = { condition: 10, event: 18, retriedFrom: 80_000 } as const
+
+const CONDITION = messageSchema('event.dcb.ConsistencyCondition')
 
 /** Accumulates the messages of one DcbEventStore.Append call. */
 export class AppendRequest {
@@ -69,7 +77,7 @@ export class AppendRequest {
       )
     this.#bytes += bytes.length
     throwIfServerError(checkTransactionSize(this.events.length, this.#bytes, this.limits))
-    const { from, criteria } = readEventQuery(bytes, this.options.criteriaTermsMax)
+    const { from, criteria } = readClientQuery(bytes, CONDITION, this.options.criteriaTermsMax)
     this.condition = { from, criteria, bytes }
   }
 }

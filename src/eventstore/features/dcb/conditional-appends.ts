@@ -1,4 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
+import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
 import type { Cancellable, TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -78,8 +79,14 @@ export class ConditionalAppends {
       ? position
       : await this.slowChecks.measure(condition, () => this.#check(condition, slicer, since))
     if ('conflict' in checked) return checked
+    // Receiving, encoding and logging a large transaction each get an event loop iteration of their own.
+    const work = appendSlicer(this.store.options.clock)
+    const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
+    const isLarge = work.spend(passCost(events.length, bytes))
+    if (isLarge) await work.yield()
     const header = this.store.header(DcbEntry.appendIf)
     const entry = encodeConditionalAppend(header, { checked, condition: condition?.bytes }, events)
+    if (isLarge) await work.yield()
     const { proposed } = this.#state
     if (condition !== undefined) proposed.set(entry, condition)
     try {

@@ -1,12 +1,18 @@
-import { ServerError } from '../../../wire/index.js'
+import { messageSchema, ServerError } from '../../../wire/index.js'
 import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type EventQuery, type MatchedEvent, readEventQuery } from '../../core/tags/criteria.js'
+import { type EventQuery, type MatchedEvent, readClientQuery } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
+
+/** `StreamEventsRequest` has the same fields as `SourceEventsRequest`. */
+const REQUESTS = {
+  fromSequence: messageSchema('event.dcb.SourceEventsRequest'),
+  fromSnapshot: messageSchema('event.dcb.SnapshottedSourceRequest')
+}
 
 /** Yielded when a stream has reached the head. The reader must await `until` before requesting the next batch. */
 interface Idle {
@@ -32,9 +38,9 @@ export class DcbReads {
   }
 
   /** Decodes the start position and criteria of a read request. Throws if the criteria have too many terms. */
-  decodeSelection(request: Buffer): EventQuery {
+  decodeSelection(request: Buffer, kind: keyof typeof REQUESTS = 'fromSequence'): EventQuery {
     this.state.current.requireActive()
-    return readEventQuery(request, this.options.criteriaTermsMax)
+    return readClientQuery(request, REQUESTS[kind], this.options.criteriaTermsMax)
   }
 
   /** Returns the position of the next event (GetHead). Every acknowledged event has a lower position, whichever node acknowledged it. */

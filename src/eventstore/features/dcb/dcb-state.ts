@@ -7,9 +7,10 @@ import type {
   TransactionRecord
 } from '../../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../../wire/index.js'
-import { scanFrames } from '../../core/append/transaction-scan.js'
+import { APPEND_SLICE_COST, appendSlicer } from '../../core/append/append-slicer.js'
+import { scanFramesInSlices } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { AppendResult, FeatureState, StateServices } from '../../core/feature.js'
+import type { FeatureState, StateServices, Transaction } from '../../core/feature.js'
 import { TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
@@ -18,7 +19,8 @@ import {
   type DeletedEventMatcher,
   type EventQuery,
   matchesCriteria,
-  readEventQuery
+  readEventQuery,
+  readEventQueryInSlices
 } from '../../core/tags/criteria.js'
 import {
   DcbEntry,
@@ -43,6 +45,16 @@ export interface AppendConflict {
   readonly isUnchecked?: true
 }
 
+/** The conflict that violates a condition, or undefined if the condition holds. */
+type Verdict = AppendConflict | undefined | Promise<AppendConflict | undefined>
+
+/** What `apply` needs for an append, or for a tag change. */
+interface Prepared {
+  readonly refusal?: AppendConflict
+  readonly events?: Omit<Transaction, 'storedAtMs'>
+  readonly tags?: EventTags | undefined
+}
+
 /** What the DCB state uses from other features. */
 export interface DcbStateDeps {
   readonly aggregates: { readonly classicEnd: number | undefined }
@@ -61,7 +73,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   /** The decoded conditions of the entries that this node is proposing, so that `prepare` does not have to decode them again. */
   readonly proposed = new Map<Buffer, EventQuery>()
   /** The result of `prepare` for the next entry. The state does not change between `prepare` and `apply`. */
-  #prepared: { readonly refusal?: AppendConflict; readonly tags?: EventTags | undefined } | undefined
+  #prepared: Prepared | undefined
   readonly #cancellation = { cancelled: false }
 
   constructor(
@@ -166,9 +178,12 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
     assert(this.#prepared !== undefined, 'prepare() must be called before apply()')
-    const { refusal, tags } = this.#prepared
+    const { refusal, events, tags } = this.#prepared
     this.#prepared = undefined
-    if (kind === DcbEntry.appendIf) return refusal ?? this.#append(entry, storedAtMs)
+    if (kind === DcbEntry.appendIf)
+      return (
+        refusal ?? this.context.storeEvents(entry, { storedAtMs, frames: events!.frames, scan: events!.scan })
+      )
     const change = decodeTagChange(entry.data)
     const before = tags ?? decodeEventTags(change.original)
     return kind === DcbEntry.addTags ? this.changes.add(change, before) : this.changes.remove(change, before)
@@ -225,31 +240,53 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   #prepareAppend(entry: Buffer): Promise<void> | undefined {
-    const { checked, condition: bytes } = decodeCheckedCondition(entry)
-    const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
-    const condition =
-      bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readEventQuery(bytes))
-    // Replicas may see different names for an event that is being transformed, and may be unable to read an expired event.
-    const comparableFrom = Math.max(this.transformedBefore, this.deps.retention.expiredBefore)
-    if (condition !== undefined && Math.max(condition.from, checked.head) < comparableFrom) {
-      this.#prepared = { refusal: { conflict: comparableFrom - 1, isUnchecked: true } }
-      return undefined
-    }
-    if (condition === undefined || this.isDefinitelyMet(condition, checked)) {
-      this.#prepared = {}
-      return undefined
-    }
-    const slicer = new TimeSlicer(this.#cancellation, this.context.options.clock)
-    return this.findConflict(condition, checked, slicer).then(conflict => {
-      if (conflict === undefined) this.#prepared = {}
-      else if (conflict < this.transformedBefore)
-        this.#prepared = { refusal: { conflict, isUnchecked: true } }
-      else this.#prepared = { refusal: { conflict } }
-    })
+    // Without this backpressure, the index would fall ever further behind a series of large transactions.
+    const { indexing } = this.index
+    if (indexing !== undefined) return indexing.then(() => this.#prepareAppend(entry))
+    const refusal = this.#checkCondition(entry)
+    return refusal instanceof Promise
+      ? refusal.then(found => this.#prepareEvents(entry, found))
+      : this.#prepareEvents(entry, refusal)
   }
 
-  #append(entry: CommittedEntry, storedAtMs: number): AppendResult {
-    const { count, frames } = decodeConditionalAppendEvents(entry.data)
-    return this.context.storeEvents(entry, { storedAtMs, frames, scan: scanFrames(frames, count) })
+  #prepareEvents(entry: Buffer, refusal: AppendConflict | undefined): Promise<void> | undefined {
+    if (refusal !== undefined) {
+      this.#prepared = { refusal }
+      return undefined
+    }
+    const { count, frames } = decodeConditionalAppendEvents(entry)
+    const scan = scanFramesInSlices(frames, count, this.context.options.clock)
+    if (scan instanceof Promise)
+      return scan.then(done => {
+        this.#prepared = { events: { frames, scan: done } }
+      })
+    this.#prepared = { events: { frames, scan } }
+    return undefined
+  }
+
+  /** Checks an entry's condition against what has happened since the leader checked it. */
+  #checkCondition(entry: Buffer): Verdict {
+    const { checked, condition: bytes } = decodeCheckedCondition(entry)
+    const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
+    if (bytes === undefined || isUnchanged) return undefined
+    const known = this.proposed.get(entry)
+    if (known !== undefined || bytes.length <= APPEND_SLICE_COST)
+      return this.#checkSince(known ?? readEventQuery(bytes), checked)
+    return readEventQueryInSlices(bytes, appendSlicer(this.context.options.clock, this.#cancellation)).then(
+      condition => this.#checkSince(condition, checked)
+    )
+  }
+
+  #checkSince(condition: EventQuery, checked: ConditionCheckProgress): Verdict {
+    // Replicas may see different names for an event that is being transformed, and may be unable to read an expired event.
+    const comparableFrom = Math.max(this.transformedBefore, this.deps.retention.expiredBefore)
+    if (Math.max(condition.from, checked.head) < comparableFrom)
+      return { conflict: comparableFrom - 1, isUnchecked: true }
+    if (this.isDefinitelyMet(condition, checked)) return undefined
+    const slicer = new TimeSlicer(this.#cancellation, this.context.options.clock)
+    return this.findConflict(condition, checked, slicer).then(conflict => {
+      if (conflict === undefined) return undefined
+      return conflict < this.transformedBefore ? { conflict, isUnchecked: true } : { conflict }
+    })
   }
 }

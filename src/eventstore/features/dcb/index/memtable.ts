@@ -28,8 +28,8 @@ export class Memtable implements PostingSource {
     return this.firstToken + this.#locations.length
   }
 
-  /** Indexes the next event. `position` is the byte offset of its frame in the segment file. */
-  add(stored: Buffer, position: number): void {
+  /** Indexes the next event, and returns its number of terms. `position` is the byte offset of its frame in the segment file. */
+  add(stored: Buffer, position: number): number {
     const event = this.#locations.push(encodeLocation(position, stored.length)) - 1
     const terms = eventTerms(stored)
     for (const term of terms) {
@@ -41,6 +41,7 @@ export class Memtable implements PostingSource {
     }
     this.memoryBytes += NUMBER_BYTES * (1 + terms.length)
     this.eventBytes += stored.length
+    return terms.length
   }
 
   /** Returns whether an event at or after `from` has the term. */

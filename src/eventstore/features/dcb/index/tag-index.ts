@@ -9,6 +9,7 @@ import {
   type RecordLocation,
   type TransactionRecord
 } from '../../../../storage/index.js'
+import { appendSlicer, passCost } from '../../../core/append/append-slicer.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { type Criteria, matchesCriteria } from '../../../core/tags/criteria.js'
@@ -28,6 +29,13 @@ interface IndexVersion {
   /** The number of applied transformations that this index reflects. */
   readonly version: number
   readonly onCaughtUp: () => void
+}
+
+/** The events of a transaction that remain to be indexed, with the token and the file position of the first. */
+interface UnindexedEvents {
+  readonly events: Iterator<Buffer>
+  token: number
+  position: number
 }
 
 export interface TagIndexStats {
@@ -50,6 +58,8 @@ export interface TagIndexStats {
 export class TagIndex {
   /** The indexed names of events below this token may be stale (see `versioned-tag-index.ts`). */
   staleNamesBefore = 0
+  /** Set while the rest of a large transaction is being indexed. It never rejects. */
+  indexing: Promise<void> | undefined
   #tables: SSTable[] = []
   /** Full memtables waiting to be flushed, oldest first. */
   #immutable: Memtable[] = []
@@ -98,7 +108,7 @@ export class TagIndex {
         this.#immutable.reduce((sum, memtable) => sum + memtable.memoryBytes, this.#active.memoryBytes) +
         this.#tables.reduce((sum, { filter }) => sum + filter.bytes, 0),
       unindexedEvents: this.#unindexed,
-      isBusy: this.#tasks.some(task => task.isRunning)
+      isBusy: this.indexing !== undefined || this.#tasks.some(task => task.isRunning)
     }
   }
 
@@ -124,11 +134,13 @@ export class TagIndex {
 
   eventsStored(record: TransactionRecord, at: RecordLocation): void {
     if (!this.#isOpen || record.firstToken !== this.#active.nextToken) return
-    let position = at.position + RECORD_HEADER_BYTES
-    for (const event of iterateEvents(record.events)) {
-      if (!this.#add(event, position)) break
-      position += FRAME_HEADER_BYTES + event.length
+    const slicer = appendSlicer(this.options.clock)
+    const rest = {
+      events: iterateEvents(record.events),
+      token: record.firstToken,
+      position: at.position + RECORD_HEADER_BYTES
     }
+    if (this.#addSlice(rest, slicer)) this.indexing = this.#addRest(rest, slicer)
     if (this.#immutable.length > 0) this.#wake()
   }
 
@@ -183,7 +195,7 @@ export class TagIndex {
 
   async close(): Promise<void> {
     this.#cancellation.cancelled = true
-    await Promise.all(this.#tasks.map(task => task.stop()))
+    await Promise.all([this.indexing, ...this.#tasks.map(task => task.stop())])
     const tables = [...this.#tables.splice(0), ...this.#obsolete.splice(0)]
     this.#active = new Memtable(this.segments.firstToken)
     for (const table of tables) await table.close()
@@ -201,11 +213,36 @@ export class TagIndex {
     if (this.#isOpen) for (const task of this.#tasks) task.wake()
   }
 
-  /** Indexes one event. Returns false if too many memtables are waiting to be flushed. */
-  #add(event: Buffer, position: number): boolean {
+  /** Indexes further events of a transaction. Returns true if the time slice has ended first. */
+  #addSlice(rest: UnindexedEvents, slicer: TimeSlicer): boolean {
+    while (rest.token === this.#active.nextToken && rest.token < this.segments.nextToken) {
+      if (slicer.isSpent) return true
+      const { done, value: event } = rest.events.next()
+      if (done || !this.#add(event, rest.position, slicer)) break
+      rest.token++
+      rest.position += FRAME_HEADER_BYTES + event.length
+    }
+    return false
+  }
+
+  /** If this stops early, for example because the memtable has been discarded, the index catches up from the event files. */
+  async #addRest(rest: UnindexedEvents, slicer: TimeSlicer): Promise<void> {
+    try {
+      do await slicer.yield()
+      while (!this.#cancellation.cancelled && this.#addSlice(rest, slicer))
+    } catch (error) {
+      this.#failed(error)
+    }
+    this.indexing = undefined
+    if (this.#unindexed === 0) this.indexVersion.onCaughtUp()
+    this.#wake()
+  }
+
+  /** Indexes one event, and charges `slicer` for it. Returns false if too many memtables are waiting to be flushed. */
+  #add(event: Buffer, position: number, slicer: TimeSlicer): boolean {
     if (this.#immutable.length >= IMMUTABLE_MEMTABLES_MAX) return false
     const active = this.#active
-    active.add(event, position)
+    slicer.spend(passCost(active.add(event, position), event.length))
     if (Math.max(active.memoryBytes, active.eventBytes) >= (this.options.extentBytes ?? EXTENT_BYTES)) {
       this.#immutable.push(active)
       this.#active = new Memtable(active.nextToken)
@@ -214,22 +251,26 @@ export class TagIndex {
   }
 
   #nextCatchUp(): Promise<void> | undefined {
-    return this.#unindexed > 0 && this.#immutable.length < IMMUTABLE_MEMTABLES_MAX
-      ? this.#catchUp()
-      : undefined
+    const isDue = this.#unindexed > 0 && this.indexing === undefined
+    return isDue && this.#immutable.length < IMMUTABLE_MEMTABLES_MAX ? this.#catchUp() : undefined
   }
 
-  /** Indexes one batch, plus as many events as were appended during the last pause. The lag therefore shrinks even under heavy load. */
+  /**
+   * Indexes one batch, plus as many events as were appended during the last pause. The lag therefore shrinks even under heavy load. A large
+   * transaction among them is indexed in slices.
+   */
   async #catchUp(): Promise<void> {
     const goal = Math.max(0, this.#unindexed - EVENTS_PER_STEP)
     if (this.#catchUpSlicer.spend((this.#unindexed - goal) * WorkCost.event))
       await this.#catchUpSlicer.pause()
     const cursor = this.segments.cursor(this.#active.nextToken)
+    const slicer = appendSlicer(this.options.clock, this.#cancellation)
     do {
       const positions: number[] = []
       const { firstToken, events } = await cursor.next(EVENTS_PER_STEP, BYTES_PER_STEP, positions)
       if (firstToken !== this.#active.nextToken) break
-      if (!events.every((event, i) => this.#add(event, positions[i]!))) break
+      if (!events.every((event, i) => this.#add(event, positions[i]!, slicer))) break
+      if (slicer.isSpent) await slicer.yield()
     } while (this.#unindexed > goal)
     if (this.#unindexed === 0) this.indexVersion.onCaughtUp()
     this.#wake()
