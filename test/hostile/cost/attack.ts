@@ -19,8 +19,8 @@ export interface Attack {
   readonly name: string
   /** A `request` is a single one, and is `cheap` if it is small. A `flood` consists of many. */
   readonly kind: 'cheap' | 'request' | 'flood'
-  /** Resolves once everything has been sent, or the node accepts no more. The connections stay open. */
-  launch(): Promise<Launched>
+  /** Resolves once everything has been sent, or the node accepts no more. The connections stay open. Only a flood uses `size`. */
+  launch(size: FloodSize): Promise<Launched>
 }
 
 export interface Launched {
@@ -29,12 +29,21 @@ export interface Launched {
   close(): void
 }
 
-/** The size of the floods, which is proportional to the node's memory limit. */
+/** The size of a flood. */
 export interface FloodSize {
   readonly calls: number
   readonly bytes: number
   /** A flood stops after this long, because the node may apply backpressure. */
   readonly durationMs: number
+}
+
+/** Returns the size of a flood that overwhelms a node with this memory limit. */
+export function floodSizeFor(memoryBytesMax: number): FloodSize {
+  return {
+    calls: memoryBytesMax / 16_384,
+    bytes: 2 * memoryBytesMax,
+    durationMs: 1000 + memoryBytesMax / 65_536
+  }
 }
 
 /** A request that is derived from a valid one. It is built only when needed, because it may be large. */

@@ -4,16 +4,7 @@ import { isFullRun } from '../support/server-monitor.js'
 import { MIB } from './attack.js'
 import { fuzzCosts } from './fuzzer.js'
 
-/** Concurrent reads of large snapshots need several hundred MB whatever the node's limit is, so only the long form's bound suits them. */
-const WITHOUT_SNAPSHOT_FLOODS =
-  /^(?!.*(ListAggregate|Snapshot(Store|ted)|GET \/v1\/(events|snapshots)).*: unread)/
-const SHORT_FORM = {
-  memoryBytesMax: 32 * MIB,
-  shares: { cheap: 1, request: 0.05, flood: 0.02 },
-  only: WITHOUT_SNAPSHOT_FLOODS,
-  // The short form runs beside other tests, which can double its CPU times on cores that share caches.
-  requestStallMsMax: 200
-}
+const SHORT_FORM = { memoryBytesMax: 32 * MIB, shares: { cheap: 1, request: 0.05, flood: 0.02 } }
 const LONG_FORM = { memoryBytesMax: 512 * MIB, shares: { cheap: 1, request: 1, flood: 1 } }
 
 await t.test(

@@ -1,14 +1,14 @@
 import type { Random } from '../support/random.js'
 import { pause } from '../support/server-monitor.js'
-import { type Attack, MIB, type Target, waitAtMost } from './attack.js'
+import { type Attack, type FloodSize, floodSizeFor, MIB, type Target, waitAtMost } from './attack.js'
 import { Fixture, type FixtureOptions } from './fixture.js'
 import { grpcTargets } from './grpc-targets.js'
 import { httpTargets } from './http-targets.js'
 
 export interface FuzzerOptions extends FixtureOptions {
   readonly random: Random
-  /** How long one request may hold the main thread, in milliseconds of CPU time. Defaults to 100. */
-  readonly requestStallMsMax?: number
+  /** Whether every flood has the full size, even if a small one has shown that it costs little. */
+  readonly isExhaustive?: boolean
   /** The probability with which each attack of a kind is chosen. */
   readonly shares: Readonly<Record<Attack['kind'], number>>
   /** Selects attacks by `TARGET: ATTACK`. */
@@ -28,8 +28,10 @@ export interface Report {
 const REQUEST_STALL_MS_MAX = 100
 /** One event loop iteration serves many requests of a flood. */
 const FLOOD_STALL_MS_MAX = 1000
-/** A stall is a finding only if it occurs every time, because compilation and garbage collection cause some too. */
-const STALL_ATTEMPTS = 3
+/** A stall is a finding only if it occurs every time. Compilation, garbage collection and a busy neighboring core cause some too. */
+const STALL_ATTEMPTS = 5
+/** A flood is first sent at the size for this memory limit. It is sent at full size only if the trial reaches one of the thresholds. */
+const TRIAL = { memoryBytesMax: 32 * MIB, liveBytes: 16 * MIB, unchargedBytes: 8 * MIB, stallMs: 200 }
 /** The resident memory that the process may have beyond `myelin.admission.memory-max`. With the default, the total is 1 GB. */
 const OVERHEAD_BYTES_MAX = 512 * MIB
 /** Live memory that a flood may add without being charged for it, such as caches and writes that await a checkpoint. */
@@ -61,6 +63,8 @@ class Fuzzer {
   readonly #findings: string[] = []
   #attacks = 0
   #idleBytes = 0
+  /** Whether the most recent flood has reached one of the thresholds of `TRIAL`. */
+  #wasExpensive = false
 
   constructor(
     private readonly fixture: Fixture,
@@ -69,13 +73,8 @@ class Fuzzer {
 
   async run(): Promise<Report> {
     const { fixture } = this
-    const { memoryBytesMax, random, shares, only } = this.options
-    const size = {
-      calls: memoryBytesMax / 16_384,
-      bytes: 2 * memoryBytesMax,
-      durationMs: 1000 + memoryBytesMax / 65_536
-    }
-    const targets = [...(await httpTargets(fixture, size)), ...grpcTargets(fixture, size)]
+    const { random, shares, only } = this.options
+    const targets = [...(await httpTargets(fixture)), ...grpcTargets(fixture)]
     this.#idleBytes = await fixture.chargedBytes()
     await fixture.probe('idle')
     for (const target of targets) {
@@ -85,7 +84,7 @@ class Fuzzer {
       )
       if (attacks.length === 0 && !isSelected(target.example)) continue
       const expected = new Set(OUTCOMES_UNDER_LOAD)
-      for (const attack of [target.example, ...attacks]) await this.#try(target, attack, expected)
+      for (const attack of [target.example, ...attacks]) await this.#escalate(target, attack, expected)
     }
     this.#findings.push(...(await this.#checkReleased()))
     return {
@@ -96,14 +95,25 @@ class Fuzzer {
     }
   }
 
+  /** Runs one attack. A flood at full size takes up to half a minute and costs most targets nothing, so a small trial comes first. */
+  async #escalate(target: Target, attack: Attack, expected: Set<string>): Promise<void> {
+    const { memoryBytesMax, isExhaustive } = this.options
+    this.#attacks++
+    if (attack.kind === 'flood' && !isExhaustive && memoryBytesMax > TRIAL.memoryBytesMax) {
+      const trial = { ...attack, name: `${attack.name} (trial)` }
+      await this.#try(target, trial, floodSizeFor(TRIAL.memoryBytesMax), expected)
+      if (!this.#wasExpensive) return
+    }
+    await this.#try(target, attack, floodSizeFor(memoryBytesMax), expected)
+  }
+
   /** Runs one attack and records its findings. Replaces the node if the attack has damaged it, so that the next one is not blamed. */
-  async #try(target: Target, attack: Attack, expected: Set<string>): Promise<void> {
+  async #try(target: Target, attack: Attack, size: FloodSize, expected: Set<string>): Promise<void> {
     const { fixture } = this
     const problems: string[] = []
     const damage: string[] = []
-    this.#attacks++
     try {
-      const run = this.#run(target, attack, expected, problems, damage)
+      const run = this.#run(target, attack, size, expected, { problems, damage })
       if (!(await waitAtMost(ATTACK_TIMEOUT_MS, run))) damage.push('the node does not respond')
     } catch (error) {
       await waitAtMost(1000, fixture.server.exited)
@@ -137,19 +147,19 @@ class Fuzzer {
   async #run(
     target: Target,
     attack: Attack,
+    size: FloodSize,
     expected: Set<string>,
-    problems: string[],
-    damage: string[]
+    { problems, damage }: Record<'problems' | 'damage', string[]>
   ): Promise<void> {
     const isFlood = attack.kind === 'flood'
-    const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : (this.options.requestStallMsMax ?? REQUEST_STALL_MS_MAX)
+    const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : REQUEST_STALL_MS_MAX
     let stallMs = Number.POSITIVE_INFINITY
     for (
       let attempt = 0;
       attempt < STALL_ATTEMPTS && stallMs > stallMsMax && damage.length === 0;
       attempt++
     ) {
-      const cost = isFlood ? await this.#measureFlood(attack) : await this.#measureRequest(attack)
+      const cost = isFlood ? await this.#measureFlood(attack, size) : await this.#measureRequest(attack, size)
       const { outcomes, peakResidentBytes, summary } = cost
       stallMs = cost.stallMs
       this.options.log?.(
@@ -173,18 +183,18 @@ class Fuzzer {
       problems.push(`the main thread was held for ${Math.round(stallMs)} ms of CPU time`)
   }
 
-  async #measureRequest(attack: Attack) {
-    const launched = await attack.launch()
+  async #measureRequest(attack: Attack, size: FloodSize) {
+    const launched = await attack.launch(size)
     const reading = await this.fixture.probe('idle')
     const outcomes = [...launched.outcomes]
     launched.close()
     return { ...reading, outcomes, summary: '', damage: [] }
   }
 
-  async #measureFlood(attack: Attack) {
+  async #measureFlood(attack: Attack, size: FloodSize) {
     const { fixture } = this
     const before = await fixture.probe('collect')
-    const launched = await attack.launch()
+    const launched = await attack.launch(size)
     // The charge may still be rising or falling, so read it on both sides of the measurement.
     const earlierBytes = await fixture.chargedBytes()
     const during = await fixture.probe('collect')
@@ -196,8 +206,13 @@ class Fuzzer {
     const liveBytes = during.liveBytes - before.liveBytes
     if (liveBytes > 1.5 * chargedBytes + UNCHARGED_BYTES_MAX)
       damage.push(`the node held ${megabytes(liveBytes)}, but had charged only ${megabytes(chargedBytes)}`)
+    const stallMs = Math.max(during.stallMs, after.stallMs)
+    this.#wasExpensive =
+      liveBytes >= TRIAL.liveBytes ||
+      liveBytes - chargedBytes >= TRIAL.unchargedBytes ||
+      stallMs >= TRIAL.stallMs
     return {
-      stallMs: Math.max(during.stallMs, after.stallMs),
+      stallMs,
       peakResidentBytes: Math.max(during.peakResidentBytes, after.peakResidentBytes),
       outcomes,
       summary: `, live ${megabytes(liveBytes)}, charged ${megabytes(chargedBytes)}`,

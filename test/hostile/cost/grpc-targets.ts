@@ -14,6 +14,7 @@ import {
   waitAtMost
 } from './attack.js'
 import { CLASSIC_CONTEXT, DCB_CONTEXT, type Fixture, PACKAGE, tokenOf } from './fixture.js'
+import { largeTransactions } from './large-transactions.js'
 import { messageVariants, nameOf, padded, textPaths, withText } from './protobuf-variants.js'
 
 const PROCESSOR = `{"processorName":"view","tokenStoreIdentifier":"store","contextName":"${CLASSIC_CONTEXT}"}`
@@ -35,6 +36,9 @@ const RESPONSE_TIMEOUT_MS = 30_000
 const STREAM_TIMEOUT_MS = 100
 const WINDOW_BYTES_MAX = 2 ** 31 - 1
 
+/** Returns the number of calls or messages in a flood. */
+type Count = (size: FloodSize) => number
+
 const cases = GRPC_CASES.trim()
   .split('\n')
   .map(line => line.split(' '))
@@ -43,7 +47,7 @@ const cases = GRPC_CASES.trim()
  * Returns a target for each method that the node serves. Roles and examples come from the least-role test, and so does the order, in which
  * deletions follow reads. A method without a case there gets an empty example.
  */
-export function grpcTargets(fixture: Fixture, size: FloodSize): Target[] {
+export function grpcTargets(fixture: Fixture): Target[] {
   const indexOf = ({ path }: ServedRpc) => cases.findIndex(([, name]) => PACKAGE + name === path)
   return [...fixture.rpcs]
     .sort((a, b) => indexOf(a) - indexOf(b))
@@ -51,7 +55,7 @@ export function grpcTargets(fixture: Fixture, size: FloodSize): Target[] {
       const name = rpc.path.replace(PACKAGE, '').replace(/^\//, '')
       const [roles = 'ALL', , json = '{}'] = cases[indexOf(rpc)] ?? []
       const example = fixture.encode(rpc.path, EXAMPLES[name] ?? json.replace('PROCESSOR', PROCESSOR))
-      return new GrpcTarget(name, roles.split('|')[0] as Attacker, rpc, example, fixture, size)
+      return new GrpcTarget(name, roles.split('|')[0] as Attacker, rpc, example, fixture)
     })
 }
 
@@ -65,8 +69,7 @@ class GrpcTarget implements Target {
     readonly attacker: Attacker,
     private readonly rpc: ServedRpc,
     private readonly request: Buffer,
-    private readonly fixture: Fixture,
-    private readonly size: FloodSize
+    private readonly fixture: Fixture
   ) {
     this.#method = rpc.method
     this.example = { name: 'the example', kind: 'cheap', launch: () => this.#call([request]) }
@@ -77,7 +80,17 @@ class GrpcTarget implements Target {
         launch: () => this.#call([...this.#openingFor(field), build()])
       })
     )
-    this.attacks = [...requests, ...this.#callFloods(), ...this.#messageFloods()]
+    const transactions = largeTransactions(name).map(
+      ({ name, build }): Attack => ({
+        name,
+        kind: 'request',
+        launch: () => {
+          const { context, messages } = build()
+          return this.#call(messages, context)
+        }
+      })
+    )
+    this.attacks = [...requests, ...transactions, ...this.#callFloods(), ...this.#messageFloods()]
   }
 
   /** The example opens a stream, so it must precede a message of any other kind. */
@@ -87,16 +100,16 @@ class GrpcTarget implements Target {
   }
 
   *#callFloods(): Generator<Attack> {
-    const { calls, bytes } = this.size
-    const flood = (name: string, count: number, encode: (request: Buffer) => Buffer): Attack => ({
+    const large = ({ bytes }: FloodSize) => bytes / MIB
+    const flood = (name: string, count: Count, encode: (request: Buffer) => Buffer): Attack => ({
       name,
       kind: 'flood',
-      launch: () => this.#floodCalls(count, encode)
+      launch: size => this.#floodCalls(size, count(size), encode)
     })
-    yield flood('unread calls', calls, grpcMessage)
-    yield flood('unread padded calls', bytes / MIB, request => grpcMessage(padded(request, MIB)))
+    yield flood('unread calls', ({ calls }) => calls, grpcMessage)
+    yield flood('unread padded calls', large, request => grpcMessage(padded(request, MIB)))
     let compressed: Buffer | undefined
-    yield flood('unread compressed calls', bytes / MIB, () => {
+    yield flood('unread compressed calls', large, () => {
       compressed ??= grpcMessage(gzipSync(padded(this.request, 3 * MIB))).fill(1, 0, 1)
       return compressed
     })
@@ -113,22 +126,34 @@ class GrpcTarget implements Target {
         const marker = '########'.padEnd(length, 'x')
         return numbered(paths.reduce((message, path) => withText(message, path, marker), this.request))
       }
-      const flood = (name: string, count: number, create: () => (index: number) => Buffer): Attack => ({
+      const flood = (name: string, count: Count, create: () => (index: number) => Buffer): Attack => ({
         name,
         kind: 'flood',
-        launch: () => this.#floodStream(count, create())
+        launch: size => this.#floodStream(size, count(size), create())
       })
-      yield flood(`many ${name}`, 10 * this.size.calls, () => distinct(0))
-      yield flood(`many long ${name}`, 10 * this.size.calls, () => distinct(1000))
-      yield flood(`many padded ${name}`, this.size.bytes / (MIB / 4), () => {
-        const create = distinct(0)
-        return index => padded(create(index), MIB / 4)
-      })
+      yield flood(
+        `many ${name}`,
+        ({ calls }) => 10 * calls,
+        () => distinct(0)
+      )
+      yield flood(
+        `many long ${name}`,
+        ({ calls }) => 10 * calls,
+        () => distinct(1000)
+      )
+      yield flood(
+        `many padded ${name}`,
+        ({ bytes }) => bytes / (MIB / 4),
+        () => {
+          const create = distinct(0)
+          return index => padded(create(index), MIB / 4)
+        }
+      )
     }
   }
 
-  async #call(messages: readonly Buffer[]): Promise<Launched> {
-    const client = await this.#connect(1, true)
+  async #call(messages: readonly Buffer[], context?: string): Promise<Launched> {
+    const client = await this.#connect(1, true, context)
     const { methodKind } = this.#method
     const { sent, ended } = client.call(
       0,
@@ -141,26 +166,26 @@ class GrpcTarget implements Target {
     return client
   }
 
-  async #floodCalls(count: number, encode: (request: Buffer) => Buffer): Promise<Launched> {
+  async #floodCalls(size: FloodSize, count: number, encode: (request: Buffer) => Buffer): Promise<Launched> {
     const client = await this.#connect(FLOOD_CONNECTIONS, false)
     const { input, methodKind } = this.#method
     const ids = textPaths(input).filter(
       path => ID_FIELD.test(path.at(-1)!.name) && this.#openingFor(path[0]).length === 0
     )
     const create = numbered(ids.reduce((message, path) => withText(message, path, '########'), this.request))
-    await this.#repeat(FLOOD_CONNECTIONS, count, (connection, index) => {
+    await this.#repeat(size, FLOOD_CONNECTIONS, count, (connection, index) => {
       return client.call(connection, encode(create(index)), methodKind !== 'bidi_streaming').sent
     })
     return client
   }
 
-  async #floodStream(count: number, create: (index: number) => Buffer): Promise<Launched> {
+  async #floodStream(size: FloodSize, count: number, create: (index: number) => Buffer): Promise<Launched> {
     const client = await this.#connect(1, false)
     const { id, sent } = client.call(0, grpcMessage(this.request), false)
     await sent
     const batch = Math.ceil((64 * 1024) / (create(0).length + 5))
-    const batches = Math.min(count / batch, this.size.bytes / (64 * 1024))
-    await this.#repeat(1, batches, async (_, index) => {
+    const batches = Math.min(count / batch, size.bytes / (64 * 1024))
+    await this.#repeat(size, 1, batches, async (_, index) => {
       if (client.outcomes.size > 0) return
       const messages = Array.from({ length: batch }, (_, i) => grpcMessage(create(index * batch + i)))
       await client.connections[0]!.writeAll(id, Buffer.concat(messages))
@@ -171,6 +196,7 @@ class GrpcTarget implements Target {
 
   /** Runs `send` up to `count` times in `loops` concurrent loops, for at most the duration of a flood. */
   async #repeat(
+    { durationMs }: FloodSize,
     loops: number,
     count: number,
     send: (loop: number, index: number) => Promise<void>
@@ -182,16 +208,20 @@ class GrpcTarget implements Target {
         if (next % 256 === 0) await setImmediate()
       }
     }
-    await waitAtMost(this.size.durationMs, Promise.all(Array.from({ length: loops }, loop)))
+    await waitAtMost(durationMs, Promise.all(Array.from({ length: loops }, loop)))
     next = count
   }
 
-  async #connect(connections: number, isReading: boolean): Promise<Client> {
+  async #connect(
+    connections: number,
+    isReading: boolean,
+    context = this.name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT
+  ): Promise<Client> {
     const client = new Client(this.fixture.server.grpcPort, connections, isReading, this.rpc.path, {
       ...grpcHeaders,
       'grpc-encoding': 'gzip',
       'axoniq-access-token': tokenOf(this.attacker),
-      'axoniq-context': this.name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT
+      'axoniq-context': context
     })
     await Promise.all(client.connections.map(({ ready }) => ready))
     return client

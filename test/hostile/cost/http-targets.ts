@@ -63,14 +63,14 @@ const RESPONSE_TIMEOUT_MS = 30_000
 const BODY_TIMEOUT_MS = 100
 
 /** Returns a target for each route in the node's OpenAPI document. Deletions come last. */
-export async function httpTargets(fixture: Fixture, size: FloodSize): Promise<Target[]> {
+export async function httpTargets(fixture: Fixture): Promise<Target[]> {
   const { paths } = JSON.parse(await fixture.administer('GET', '/v3/api-docs')) as {
     paths: Record<string, Record<string, Route>>
   }
   return Object.entries(paths)
     .flatMap(([path, routes]) =>
       Object.entries(routes).map(
-        ([method, route]) => new HttpTarget(method.toUpperCase(), path, route, fixture, size)
+        ([method, route]) => new HttpTarget(method.toUpperCase(), path, route, fixture)
       )
     )
     .sort((a, b) => Number(a.method === 'DELETE') - Number(b.method === 'DELETE'))
@@ -88,8 +88,7 @@ class HttpTarget implements Target {
     readonly method: string,
     private readonly path: string,
     private readonly route: Route,
-    private readonly fixture: Fixture,
-    private readonly size: FloodSize
+    private readonly fixture: Fixture
   ) {
     this.name = `${method} ${path}`
     this.attacker = leastRoleFor(route['x-operation'])
@@ -106,21 +105,20 @@ class HttpTarget implements Target {
         launch: () => this.#send(build())
       })
     )
-    const connections = Math.ceil(size.calls / PIPELINED_REQUESTS)
     const large = () => ({ body: JSON.stringify({ ...(this.#body as object), _: 'x'.repeat(MIB - 2048) }) })
     this.attacks = [
       ...requests,
       {
         name: 'unread requests',
         kind: 'flood',
-        launch: () => this.#flood({}, connections, PIPELINED_REQUESTS)
+        launch: size => this.#flood(size, {}, Math.ceil(size.calls / PIPELINED_REQUESTS), PIPELINED_REQUESTS)
       }
     ]
     if (method !== 'GET')
       this.attacks.push({
         name: 'unread padded requests',
         kind: 'flood',
-        launch: () => this.#flood(large(), size.bytes / MIB, 1)
+        launch: size => this.#flood(size, large(), size.bytes / MIB, 1)
       })
   }
 
@@ -183,11 +181,16 @@ class HttpTarget implements Target {
     return client
   }
 
-  async #flood(changes: Changes, connections: number, requestsEach: number): Promise<Launched> {
+  async #flood(
+    size: FloodSize,
+    changes: Changes,
+    connections: number,
+    requestsEach: number
+  ): Promise<Launched> {
     const client = new Client(this.fixture.server.httpPort)
     const requests = Buffer.concat(Array<Buffer>(requestsEach).fill(this.#encode(changes)))
     const responses = Array.from({ length: connections }, () => client.open(requests, false).responded)
-    await waitAtMost(this.size.durationMs, Promise.all(responses))
+    await waitAtMost(size.durationMs, Promise.all(responses))
     return client
   }
 }
@@ -208,7 +211,7 @@ class Client implements Launched {
     const buffer = Buffer.allocUnsafe(isReading ? 256 * 1024 : 16)
     const callback = () => {
       const status = buffer.toString('latin1', 9, 12)
-      respond?.(status < '400' ? 'OK' : `HTTP ${status}`)
+      respond?.(status < '400' ? 'OK' : status === '413' ? 'too large' : `HTTP ${status}`)
       return isReading
     }
     const socket = connect({ port: this.port, host: '127.0.0.1', onread: { buffer, callback } })

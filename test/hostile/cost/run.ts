@@ -1,4 +1,4 @@
-/** The long form of the cost fuzzer: `npm run fuzz:cost -- [--only REGEX] [--kind KIND] [--memory-mb N] [--checkout DIRECTORY]`. */
+/** The long form of the cost fuzzer, `npm run fuzz:cost`. README.md describes its options. */
 import { parseArgs } from 'node:util'
 import { Random } from '../support/random.js'
 import { MIB } from './attack.js'
@@ -9,12 +9,14 @@ const { values } = parseArgs({
     only: { type: 'string' },
     kind: { type: 'string', multiple: true, default: ['cheap', 'request', 'flood'] },
     'memory-mb': { type: 'string', default: '512' },
+    exhaustive: { type: 'boolean', default: false },
     checkout: { type: 'string' }
   }
 })
 const share = (kind: string) => Number(values.kind.includes(kind))
 const { attacks, findings } = await fuzzCosts({
   memoryBytesMax: Number(values['memory-mb']) * MIB,
+  isExhaustive: values.exhaustive,
   checkout: values.checkout,
   random: Random.seeded(),
   shares: { cheap: share('cheap'), request: share('request'), flood: share('flood') },

@@ -1,0 +1,62 @@
+import { encodeInt64Fields, wrapMessage } from '../../../src/wire/index.js'
+import type { Variant } from './attack.js'
+import { CLASSIC_CONTEXT, DCB_CONTEXT } from './fixture.js'
+
+/** The messages of one call, and the context that they are sent to. */
+interface Call {
+  readonly context: string
+  readonly messages: readonly Buffer[]
+}
+
+const EVENTS_MAX = 32_767
+/** A tag's key or value of this length is hashed. */
+const HASHED_LENGTH = 201
+
+let lastId = 0
+const newId = (length = 8) => (lastId++).toString(36).padEnd(length, '-')
+const list = <T>(length: number, create: (index: number) => T) => Array.from({ length }, (_, i) => create(i))
+const field = (number: number, ...parts: (Buffer | string)[]) =>
+  wrapMessage(number, Buffer.concat(parts.map(part => Buffer.from(part))))
+const metadata = (number: number, value: Buffer | string) =>
+  Buffer.concat(list(9900, i => field(number, field(1, i.toString(36)), field(2, value))))
+
+const classicEvent = (id: string, sequence = 0, rest: Buffer = Buffer.alloc(0)) =>
+  Buffer.concat([field(2, id), encodeInt64Fields([sequence], 3), field(4, 'T'), rest])
+const tag = (length: number) => field(2, field(1, newId(length)), field(2, newId(length)))
+const taggedEvent = (tags: number, length = 4) => field(2, field(1), ...list(tags, () => tag(length)))
+const criteria = (length: number) => Buffer.concat(list(9900, () => field(2, field(1, tag(length)))))
+
+const CLASSIC: Readonly<Record<string, () => Buffer[]>> = {
+  'most events of one aggregate': () => {
+    const id = newId()
+    return list(EVENTS_MAX, i => classicEvent(id, i))
+  },
+  'most aggregates': () => list(EVENTS_MAX, () => classicEvent(newId())),
+  'most long aggregate ids': () => list(EVENTS_MAX, () => classicEvent(newId(150))),
+  'most metadata entries in total': () => {
+    const entries = metadata(7, field(1, 'v'))
+    return list(105, () => classicEvent(newId(), 0, entries))
+  }
+}
+const TAGGED: Readonly<Record<string, () => Buffer[]>> = {
+  'most events': () => [Buffer.concat(list(EVENTS_MAX, () => taggedEvent(6)))],
+  'most tags': () => [Buffer.concat(list(200, () => taggedEvent(1000)))],
+  'most hashed tags': () => list(38, () => taggedEvent(1000, HASHED_LENGTH)),
+  'most metadata entries in total': () => Array<Buffer>(105).fill(field(2, field(1, metadata(6, 'v')))),
+  'most hashed criteria': () => [field(1, criteria(HASHED_LENGTH)), taggedEvent(1)]
+}
+
+/** Returns the calls of a method that reach the limits of a whole transaction or query. A change to a single field does not reach those. */
+export function largeTransactions(method: string): Variant<Call>[] {
+  const variants = (context: string, builders: Readonly<Record<string, () => Buffer[]>>) =>
+    Object.entries(builders).map(([name, build]) => ({
+      name: `${name} in ${context}`,
+      build: () => ({ context, messages: build() })
+    }))
+  if (method === 'event.EventStore/AppendEvent')
+    return [...variants(CLASSIC_CONTEXT, CLASSIC), ...variants(DCB_CONTEXT, CLASSIC)]
+  if (method === 'event.dcb.DcbEventStore/Append') return variants(DCB_CONTEXT, TAGGED)
+  if (method === 'event.dcb.DcbEventStore/Source')
+    return variants(DCB_CONTEXT, { 'most hashed criteria': () => [criteria(HASHED_LENGTH)] })
+  return []
+}
