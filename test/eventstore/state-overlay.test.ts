@@ -75,6 +75,33 @@ t.test('a range read never abandons its iterator, which would keep a copy of the
   t.same(read, ['e', 'd', 'end'])
 })
 
+t.test('few reads run at once for a kind of key that has had a large value', async t => {
+  const store = new MemoryKeyValueStore()
+  await store.open()
+  const overlay = new StateOverlay(store)
+  overlay.put(bucket, bytes('a'), Buffer.alloc(1024 * 1024))
+  await checkpoint(overlay, store)
+  let started = 0
+  const [get, iterate] = [store.get.bind(store), store.iterate.bind(store)]
+  store.get = key => {
+    started++
+    return get(key)
+  }
+  store.iterate = range => {
+    started++
+    return iterate(range)
+  }
+  const startReads = (of: Buffer) => {
+    started = 0
+    return [1, 2, 3, 4].flatMap(() => [overlay.get(of, bytes('a')), overlay.range(of, { limit: 1 })])
+  }
+  const large = startReads(bucket)
+  t.equal(started, 2)
+  const small = startReads(bytes('other'))
+  t.equal(started, 8, 'other kinds do not wait')
+  t.equal((await Promise.all([...large, ...small])).length, 16)
+})
+
 t.test('reads match a plain map after any mix of changes, checkpoints and failed checkpoints', async t => {
   const step = fc.oneof(
     fc.record({

@@ -29,6 +29,12 @@ const ENTRY_OVERHEAD_BYTES = 120
 const LIMIT_MAX = 2 ** 30
 /** Shared by all contexts of a state store. The store has a limit on open iterators, and a group stops if its `prepare` hits that limit. */
 const CONCURRENT_RANGES_MAX = 128
+/**
+ * An engine makes several copies of a value in its threads, and the allocator keeps each thread's peak for that thread. So once a kind of
+ * key has had a value of this size, few reads of that kind run at once.
+ */
+const LARGE_VALUE_BYTES = 512 * 1024
+const CONCURRENT_LARGE_READS_MAX = 2
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
 /**
@@ -48,6 +54,9 @@ export class StateOverlay {
   writtenBytes = 0
   #layers: Layer[] = [newLayer()]
   readonly #slots: Semaphore
+  /** The key kinds that have had a large value since the context was opened. */
+  readonly #largeKinds = new Set<number>()
+  readonly #largeSlots = new Semaphore(CONCURRENT_LARGE_READS_MAX)
 
   constructor(private readonly store: KeyValueStore) {
     this.#slots = rangeSlots.get(store) ?? new Semaphore(CONCURRENT_RANGES_MAX)
@@ -65,6 +74,7 @@ export class StateOverlay {
   }
 
   put(bucket: Buffer, suffix: Buffer, value: Buffer): void {
+    this.#recordSize(bucket, value)
     this.#set(bucket, suffix, value)
   }
 
@@ -83,15 +93,29 @@ export class StateOverlay {
     return undefined
   }
 
-  async get(bucket: Buffer, suffix: Buffer): Promise<Buffer | undefined> {
-    const known = this.peek(bucket, suffix)
-    if (known !== undefined) return known ?? undefined
-    return this.store.get(Buffer.concat([bucket, suffix]))
+  get(bucket: Buffer, suffix: Buffer): Promise<Buffer | undefined> {
+    return this.#throttle(bucket, () => this.#readValue(bucket, suffix))
   }
 
   /** Returns the items of one bucket, ordered by suffix. Waits if too many other range reads are in progress. */
   range(bucket: Buffer, range: OverlayRange): Promise<OverlayItem[]> {
-    return this.#slots.run(() => this.#readRange(bucket, range))
+    return this.#throttle(bucket, () => this.#slots.run(() => this.#readRange(bucket, range)))
+  }
+
+  #throttle<T>(bucket: Buffer, read: () => Promise<T>): Promise<T> {
+    return this.#largeKinds.has(bucket[0]!) ? this.#largeSlots.run(read) : read()
+  }
+
+  #recordSize(bucket: Buffer, value: Buffer | undefined): void {
+    if (value !== undefined && value.length >= LARGE_VALUE_BYTES) this.#largeKinds.add(bucket[0]!)
+  }
+
+  async #readValue(bucket: Buffer, suffix: Buffer): Promise<Buffer | undefined> {
+    const known = this.peek(bucket, suffix)
+    if (known !== undefined) return known ?? undefined
+    const value = await this.store.get(Buffer.concat([bucket, suffix]))
+    this.#recordSize(bucket, value)
+    return value
   }
 
   /** Reads the buffer first and the store second. Otherwise an item would be missed if a checkpoint moved it between the two reads. */
@@ -108,6 +132,7 @@ export class StateOverlay {
     const stored = this.store.iterate(limit < LIMIT_MAX ? { ...bounds, limit: limit + tombstones } : bounds)
     for await (const [key, value] of stored) {
       const suffix = key.subarray(bucket.length).toString('latin1')
+      this.#recordSize(bucket, value)
       if (!inMemory.has(suffix)) found.set(suffix, value)
     }
     for (const [suffix, value] of inMemory) if (value !== null) found.set(suffix, value)
