@@ -25,7 +25,8 @@ export interface ClientRegistrationRequest extends RegistrationRequest {
 
 /** The routing state of one context, as seen by its local handlers. */
 export interface StreamOwner<S> extends HandlerOwner<S> {
-  readonly streams: Iterable<Pick<Handler, 'clientId' | 'streamId'>>
+  /** The number of open streams that have identified themselves with each client id. */
+  readonly streamsPerClient: Map<string, number>
   readonly shared: { readonly clients: ClientRegistry; randomId(): string }
   /** Processes a `CommandResponse` or a `QueryResponse`. */
   responded(stream: S, response: Buffer): void
@@ -160,10 +161,8 @@ export abstract class HandlerStream extends Handler {
   #identify(clientId: string): void {
     if (this.streamId !== '') return
     checkName('client id', clientId)
-    if (
-      [...this.owner.streams].filter(other => other.streamId !== '' && other.clientId === clientId).length >=
-      STREAMS_PER_CLIENT_MAX
-    ) {
+    const streams = this.owner.streamsPerClient.get(clientId) ?? 0
+    if (streams >= STREAMS_PER_CLIENT_MAX) {
       const message = `The client id ${clientId} is already used by ${STREAMS_PER_CLIENT_MAX} ${this.kind} streams. Give each client its own id.`
       throw new ServerError('AXONIQ-1900', message)
     }
@@ -171,6 +170,7 @@ export abstract class HandlerStream extends Handler {
     this.#changeEntries(entries)
     this.#ownEntries = entries
     this.clientId = clientId
+    this.owner.streamsPerClient.set(clientId, streams + 1)
     this.streamId = clientStreamId(clientId, this.owner.shared.randomId())
   }
 }

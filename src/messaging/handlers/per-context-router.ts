@@ -33,6 +33,7 @@ export abstract class PerContextRouter<
 {
   /** Handlers connected to this node. */
   readonly streams = new Set<S>()
+  readonly streamsPerClient = new Map<string, number>()
   /** Handlers connected to other nodes. */
   readonly remote = new Set<H>()
   readonly observers = new Set<HandlerObserver>()
@@ -84,7 +85,11 @@ export abstract class PerContextRouter<
   }
 
   streamClosed(stream: S, reason: string): void {
-    this.streams.delete(stream)
+    if (this.streams.delete(stream) && stream.streamId !== '') {
+      const others = this.streamsPerClient.get(stream.clientId)! - 1
+      if (others === 0) this.streamsPerClient.delete(stream.clientId)
+      else this.streamsPerClient.set(stream.clientId, others)
+    }
     this.releaseMessages(stream, reason)
     for (const observer of this.observers) observer.closed(stream, reason)
   }

@@ -84,10 +84,12 @@ t.test('names, tags, and the streams and components that share a name are limite
       () => messaging.clients.connect('default', { clientId: 'a', componentName: '', version: '', tags }),
       TOO_LONG
     )
-  times(1000, at => new Handler(messaging.queries, { component: `component-${at}` }))
+  const [first] = times(1000, at => new Handler(messaging.queries, { component: `component-${at}` }))
   t.throws(() => new Handler(messaging.queries, { query: 'other' }), /already used by 1000 query streams/)
   t.throws(() => new Handler(messaging.queries, { clientId: 'new' }), /1000 components already handle it/)
   new Handler(messaging.queries, { clientId: 'new', component: 'component-0' })
+  first!.stream.close('connection lost')
+  t.doesNotThrow(() => new Handler(messaging.queries, { query: 'other' }), 'a closed stream no longer counts')
 })
 
 t.test('a burst of topology changes is bounded per turn, and every subscriber converges', async t => {
