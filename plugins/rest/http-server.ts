@@ -146,6 +146,7 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
     limits.limitBody(fastifyRequest.raw, request)
     done(null, payload)
   })
+  app.addHook('preValidation', (request, _reply, done) => limits.paceBody(incoming(request), done))
   app.addHook('preHandler', async request => {
     const { memory, body } = incoming(request)
     if (body) admit(memory, estimateParsedBytes(body))

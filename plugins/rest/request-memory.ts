@@ -30,6 +30,24 @@ export function reserveForRequest(
   return memory
 }
 
+/**
+ * Keeps a request's memory charged to its owner if the caller disconnects, until the returned function is called. A handler that waits in a
+ * queue holds the request whether or not anyone still waits for the response.
+ */
+export function chargeAfterDisconnect(memory: Reservation, disconnected: AbortSignal): () => void {
+  const bytes = memory.amount
+  let kept: Reservation | undefined
+  const keep = () => {
+    kept = memory.fork()
+    kept.charge(bytes)
+  }
+  disconnected.addEventListener('abort', keep)
+  return () => {
+    disconnected.removeEventListener('abort', keep)
+    kept?.close()
+  }
+}
+
 /** Returns the owner of an authorized request. The context counts only if the route has checked the caller's permission in it. */
 export function ownerOfRequest(request: IncomingRequest): Owner {
   const { route, rights, memory } = request

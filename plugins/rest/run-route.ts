@@ -7,7 +7,7 @@ import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from
 import { checkPermission, contextsToCheck } from './access/guard.js'
 import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
 import { validateRequest } from './openapi/validate-request.js'
-import { chargedStream } from './request-memory.js'
+import { chargeAfterDisconnect, chargedStream } from './request-memory.js'
 
 const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
 
@@ -58,6 +58,7 @@ export async function runRoute(
 
 async function callHandler(request: IncomingRequest, input: RouteInput, signal: AbortSignal) {
   const route = request.route!
+  const release = chargeAfterDisconnect(request.memory, signal)
   try {
     const response = await route.handle(toHttpRequest(request, signal), input)
     if (
@@ -72,6 +73,8 @@ async function callHandler(request: IncomingRequest, input: RouteInput, signal: 
     // It is not an error if the handler aborted because the caller disconnected.
     if (signal.aborted && (error as Error | undefined)?.name === 'AbortError') return {}
     throw error
+  } finally {
+    release()
   }
 }
 
