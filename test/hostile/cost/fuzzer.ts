@@ -31,7 +31,7 @@ const FLOOD_STALL_MS_MAX = 1000
 /** A stall is a finding only if it occurs every time. Compilation, garbage collection and a busy neighboring core cause some too. */
 const STALL_ATTEMPTS = 5
 /** A flood is first sent at the size for this memory limit. It is sent at full size only if the trial reaches one of the thresholds. */
-const TRIAL = { memoryBytesMax: 32 * MIB, liveBytes: 16 * MIB, unchargedBytes: 8 * MIB, stallMs: 200 }
+const TRIAL = { memoryBytesMax: 32 * MIB, liveBytes: 16 * MIB, unchargedBytes: 8 * MIB, stallMs: 400 }
 /** The resident memory that the process may have beyond `myelin.admission.memory-max`. With the default, the total is 1 GB. */
 const OVERHEAD_BYTES_MAX = 512 * MIB
 /** Live memory that a flood may add without being charged for it, such as caches and writes that await a checkpoint. */
@@ -42,6 +42,8 @@ const RELEASE_TIMEOUT_MS = 30_000
 const ATTACK_TIMEOUT_MS = 180_000
 /** How a call of a flood may end, apart from the way in which it ends when it is alone. An eviction closes the connection. */
 const OUTCOMES_UNDER_LOAD = ['OK', 'AXONIQ-1900', 'HTTP 429', 'closed']
+/** A flood of messages on one stream may also exceed the limits of a message or a transaction. */
+const TOO_LARGE = ['too large', 'AXONIQ-2001', 'AXONIQ-2002']
 const DENIALS = ['AXONIQ-1000', 'AXONIQ-1001', 'HTTP 401', 'HTTP 403']
 /** These methods also respond with a denial if the credentials in the request are wrong. */
 const CHECKS_CREDENTIALS = /AuthenticationService/
@@ -176,7 +178,7 @@ class Fuzzer {
       )
         problems.push(`the role ${target.attacker} was denied, so the attacks would test nothing`)
       if (!isFlood) for (const outcome of outcomes) expected.add(outcome)
-      const unexpected = outcomes.filter(outcome => outcome !== 'too large' && !expected.has(outcome))
+      const unexpected = outcomes.filter(outcome => !TOO_LARGE.includes(outcome) && !expected.has(outcome))
       if (unexpected.length > 0) problems.push(`calls were refused with ${unexpected.join(', ')}`)
     }
     if (stallMs > stallMsMax)

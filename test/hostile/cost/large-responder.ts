@@ -53,8 +53,9 @@ export class LargeResponder {
       errorState: 'x'.repeat(1000)
     }))
     await this.#open('control.PlatformService/OpenStream', [
-      { register: { clientId: 'one', componentName: 'shop' }, instructionId: '1' },
+      { register: { clientId: 'one', componentName: 'shop' } },
       {
+        instructionId: '1',
         eventProcessorInfo: {
           processorName: 'view',
           tokenStoreIdentifier: 'store',
