@@ -8,7 +8,7 @@ const decodeGetEventsRequest = requestDecoder('event.GetEventsRequest', GetEvent
 
 /** Memory overhead of an excluded payload type, beyond its characters. */
 const ENTRY_BYTES = 64
-/** Maximum length of a processor or component name. Longer names are dropped, to bound the memory per stream. */
+/** Maximum length of a client id, or of a processor or component name. Longer names are dropped, to bound the memory per stream. */
 const NAME_LENGTH_MAX = 256
 
 /** Serves EventStore.ListEvents. The first request opens the tracker, and any request may add permits or exclude payload types. */
@@ -27,7 +27,7 @@ export class ListEventsCall implements StreamListener {
     const request = decodeGetEventsRequest(message)
     const isFirst = this.#tracker === undefined
     this.#tracker ??= this.store.track(request.trackingToken, {
-      clientId: request.clientId,
+      clientId: request.clientId.length <= NAME_LENGTH_MAX ? request.clientId : '',
       purpose: [request.processor, request.componentName]
         .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
         .join(' of '),

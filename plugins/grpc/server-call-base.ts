@@ -13,6 +13,7 @@ import {
   admit,
   anonymousRights,
   CallRights,
+  clientOf,
   GrpcStatus,
   type Identity,
   MalformedMessageError,
@@ -198,7 +199,8 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     if (this.subject.operation !== 'OPEN') {
       const owner = ownerOf(this.subject.anyContext ? undefined : this.context, this.rights, this.peer)
       this.options.callers.markAuthenticated(owner)
-      this.memory.transfer(owner)
+      const client = clientOf(this.peer, this.subject)
+      this.memory.transfer(client === this.peer ? owner : { ...owner, client })
     }
     admit(this.memory)
     this.onAdmitted()

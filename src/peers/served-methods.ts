@@ -4,6 +4,7 @@ import {
   type AccessGate,
   ALL_RIGHTS,
   type CallRights,
+  clientOf,
   forwardedRights,
   GrpcStatus,
   ownerOf,
@@ -83,13 +84,14 @@ export class ServedMethods implements ClientMethods {
 
   /** Opens the reservation of a call that `node` has forwarded for a client. Returns undefined for a call that `node` makes for itself. */
   reserveFor(
-    { path, anyContext }: GrpcMethod,
+    method: GrpcMethod,
     context: string,
     readRights: () => CallRights,
     node: string
   ): Reservation | undefined {
-    if (this.#forNodes?.has(path)) return undefined
-    return this.#memory?.reserve(ownerOf(anyContext ? undefined : context, readRights(), `node ${node}`))
+    if (this.#forNodes?.has(method.path)) return undefined
+    const client = clientOf(`node ${node}`, method)
+    return this.#memory?.reserve(ownerOf(method.anyContext ? undefined : context, readRights(), client))
   }
 
   #missing(path: string): ServerError {

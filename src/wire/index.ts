@@ -9,7 +9,7 @@ export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/cal
 export { ENCODED_CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
 export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
-export { admit, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
+export { admit, clientOf, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
 export { ConnectionLimit } from './connection-limit.js'
 export { ConnectionShares } from './connection-shares.js'

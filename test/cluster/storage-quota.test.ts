@@ -150,3 +150,14 @@ t.test('transformations cannot grow a context beyond its headroom', async t => {
   }, REFUSAL)
   t.ok(store.state.segments.stats.bytes < QUOTA_BYTES + 1.5 * 1024 * 1024)
 })
+
+t.test('new persistent streams cannot grow a context beyond its headroom', async t => {
+  const { store } = await withQuota(t)
+  const sequencingPolicy = { policyName: 'MetaDataSequencingPolicy', parameter: [TEXT.repeat(3)] }
+  const create = (id: string) =>
+    store.feature(streamFeature).create(id, streamProperties({ sequencingPolicy }))
+  await t.rejects(async () => {
+    for (const n of range(0, 60)) await create(`s${n}`)
+  }, REFUSAL)
+  t.equal(await create('s0'), false, 'an existing stream can still be opened')
+})

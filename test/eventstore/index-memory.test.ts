@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { TransactionScan } from '../../src/eventstore/core/append/transaction-scan.js'
-import { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
+import { AggregateIndex, WRITTEN_INDEX_BYTES_MAX } from '../../src/eventstore/core/index/aggregate-index.js'
 import { BloomFilter } from '../../src/eventstore/core/index/bloom-filter.js'
 import { ExtentIndex, NO_TIMESTAMP } from '../../src/eventstore/core/index/extent-index.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
@@ -205,4 +205,34 @@ t.test('ids that V8 hashes by length alone are never map keys, and are still tol
   t.same(highest(), expected)
   for (const i of [2, 3, 2]) t.match(await index.runs(long[i]!, 0), [{ positions: [i - 1] }])
   t.ok(Math.max(...lengths) <= 16_383)
+})
+
+t.test('the indexes of the active segment leave memory when they become too large', async t => {
+  const { index, store, add } = await context(new IndexMemory(), [])
+  const segment = 100
+  index.roll(segment)
+  index.markWritten(1)
+  const checkpointExtent = async (added: readonly string[]) => {
+    add(added)
+    index.roll(index.active.extent + 1, segment)
+    t.ok(index.pendingBytes > 2 * added.join('').length)
+    await writeIndexes(store, 1, index.pending)
+    index.markWritten(1)
+  }
+  await checkpointExtent(['first'])
+  t.equal(index.highestSequence('first'), 0)
+  const long = ids('x'.repeat(16_000), Math.ceil(WRITTEN_INDEX_BYTES_MAX / 32_000))
+  await checkpointExtent(long)
+  await checkpointExtent(['last'])
+  const asked = ['first', long[0]!, 'last']
+  t.same(
+    asked.map(id => index.highestSequence(id)),
+    [undefined, undefined, 0]
+  )
+  await index.load(asked)
+  t.same(
+    asked.map(id => index.highestSequence(id)),
+    [0, 0, 0]
+  )
+  t.equal((await index.runs('first', 0)).length, 1)
 })

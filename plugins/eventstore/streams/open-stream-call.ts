@@ -1,7 +1,7 @@
 import { type Consumer, type ContextStore, streamFeature } from '../../../src/eventstore/index.js'
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { requestDecoder, ServerError } from '../../../src/wire/index.js'
+import { admit, requestDecoder, ServerError } from '../../../src/wire/index.js'
 import { StreamMemory } from '../stream-memory.js'
 
 const decodeStreamRequest = requestDecoder('streams.StreamRequest', StreamRequest)
@@ -22,6 +22,8 @@ export class OpenStreamCall implements StreamListener {
 
   onMessage(message: Buffer): void {
     try {
+      // The first request is retained for as long as the client waits to join. Decoding can double its size.
+      if (this.#joining === undefined) admit(this.call.memory, 2 * message.length)
       this.#handle(decodeStreamRequest(message))
     } catch (error) {
       this.#end(error)

@@ -39,12 +39,19 @@ const CHANGE = {
 /** Returns the HTTP routes for managing persistent streams. No route creates a stream, because only applications create streams. */
 export function streamRoutes(calls: LocalCalls): HttpRoute[] {
   const call = async (method: string, message: Buffer, caller: LocalCaller) => {
-    const responses: Buffer[] = []
-    for await (const response of calls.call(`${SERVICE}/${method}`, [message], caller))
-      responses.push(response)
+    for await (const _ of calls.call(`${SERVICE}/${method}`, [message], caller));
     // A cancelled call ends without an error, just like a successful call, so check for cancellation explicitly.
     caller.signal.throwIfAborted()
-    return responses
+  }
+  /** Yields the JSON array stream by stream, so that a response that nobody reads holds little memory. */
+  async function* listAsJson(caller: LocalCaller): AsyncGenerator<string> {
+    let separator = '['
+    for await (const response of calls.call(`${SERVICE}/ListStreams`, [Buffer.alloc(0)], caller)) {
+      yield separator + JSON.stringify(decodeMessage(StreamStatus, response))
+      separator = ','
+    }
+    caller.signal.throwIfAborted()
+    yield separator === '[' ? '[]' : ']'
   }
   return [
     defineRoute({
@@ -60,10 +67,7 @@ export function streamRoutes(calls: LocalCalls): HttpRoute[] {
           example: [EXAMPLE]
         }
       },
-      async handle(request) {
-        const responses = await call('ListStreams', Buffer.alloc(0), request)
-        return { json: responses.map(response => decodeMessage(StreamStatus, response)) }
-      }
+      handle: request => ({ type: 'application/json; charset=utf-8', body: listAsJson(request) })
     }),
     defineRoute({
       ...CHANGE,

@@ -109,7 +109,7 @@ async function create(streams: StreamApi, request: Buffer, { rights, memory }: S
   })
 }
 
-function* encodeStatuses(statuses: readonly Status[]): Iterable<Buffer> {
+function* encodeStatuses(statuses: Iterable<Status>): Iterable<Buffer> {
   for (const { id, name, policy, parameters, filter, segments } of statuses)
     yield encodeMessage(StreamStatus, {
       streamId: id,

@@ -50,7 +50,7 @@ export class ContextState implements StateServices {
     this.times = events.times
     this.overlay = new StateOverlay(options.store)
     this.#flush = new SegmentFlusher(events.segments, options)
-    this.applyThrottle = new ApplyThrottle(this.overlay, this.#flush, options.clock)
+    this.applyThrottle = new ApplyThrottle(this.overlay, this.index, this.#flush, options.clock)
   }
 
   /** Opens the state as of a checkpoint, or an empty state if there is none. */

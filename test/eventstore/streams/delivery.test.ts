@@ -34,7 +34,7 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   t.equal(first.call.outcome, 'OK')
   t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
   t.equal(
-    fixture.streams.deliveries.get(fixture.streams.statuses()[0]!.id),
+    fixture.streams.deliveries.get([...fixture.streams.statuses()][0]!.id),
     undefined,
     'a stream without clients is inactive'
   )
@@ -47,7 +47,7 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   t.same(fixture.segments, [{ segment: 0, position: 11, lag: 0, clientId: 'reader', error: '' }])
   await fixture.streams.delete('s')
   t.equal(second.call.outcome, 'OK')
-  t.same(await fixture.streams.list(), [])
+  t.same([...(await fixture.streams.list())], [])
 })
 
 t.test('a segment is reassigned when its client releases it, or after a timeout', async t => {
@@ -306,7 +306,7 @@ t.test(
 t.test('rejects invalid input with a clear error and changes nothing', async t => {
   const fixture = await StreamFixture.open({}, { streamsMax: 1, clientsMax: 1 })
   const { streams } = fixture
-  const before = streams.statuses()
+  const before = [...streams.statuses()]
   const policy = (policyName: string, ...parameter: string[]) => ({
     sequencingPolicy: { policyName, parameter }
   })
@@ -314,7 +314,7 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
     [{ segments: 0 }, /1 to 256 segments/],
     [{ segments: 257 }, /1 to 256 segments/],
     [{ streamName: 'x'.repeat(501) }, /1 to 500 characters/],
-    [{ filter: 'x'.repeat(40_000) }, /at most 32768 characters/],
+    [{ filter: '€'.repeat(11_000) }, /at most 32768 bytes/],
     [{ filter: 'token = 1' }, /require the "search" plugin/],
     [policy('Other'), /Unknown sequencing policy "Other". Use one of/],
     [policy('MetaDataSequencingPolicy'), /at least one metadata key/],
@@ -333,11 +333,11 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
   await t.rejects(streams.reset('s', undefined), /requires a target/)
   await streams.delete('other')
   t.equal(await streams.create('s', streamProperties({ segments: 5 })), false)
-  t.same(streams.statuses(), before)
+  t.same([...streams.statuses()], before)
 
   t.match((await fixture.connect({ id: 'other' })).call.error?.message, /no persistent stream/)
   const only = await fixture.connect()
   t.match((await fixture.connect()).call.error?.message, /at most 1 clients/)
   t.match(only.open('s').call.error?.message, /may be sent only once/)
-  t.equal(streams.statuses()[0]!.clients, 0)
+  t.equal([...streams.statuses()][0]!.clients, 0)
 })

@@ -31,8 +31,7 @@ async function open(t: Test, stepTimeoutMs: number, events: Buffer[]) {
     const client = await fixture.connect({ id })
     await until('all events are delivered', () => {
       client.acknowledgeAll()
-      return fixture.streams
-        .statuses()
+      return [...fixture.streams.statuses()]
         .find(status => status.id === id)!
         .segments.every(({ lag }) => lag === 0)
     })

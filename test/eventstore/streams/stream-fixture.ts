@@ -49,7 +49,7 @@ export class StreamFixture {
   }
 
   get segments() {
-    return this.streams.statuses().find(({ id }) => id === 's')!.segments
+    return [...this.streams.statuses()].find(({ id }) => id === 's')!.segments
   }
 
   /** Returns the stored positions, once all pending work has finished. */

@@ -62,7 +62,7 @@ export async function contentOf(store: ContextStore) {
     events: await streamOf(store, from),
     snapshots: await snapshots.list('long', 0, 100, 10),
     schedules: await store.state.stateOf(scheduleFeature).stored.due(Number.MAX_SAFE_INTEGER, 10),
-    streams: await streams.list(),
+    streams: [...(await streams.list())],
     transformations: JSON.stringify(await transformations.list()),
     dcb: store.feature(dcbFeature).isActive && [
       await tagged('seat=1'),

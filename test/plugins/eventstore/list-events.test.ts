@@ -183,3 +183,29 @@ t.test(
     t.equal(memory.node.borrowed, 0)
   }
 )
+
+t.test('ListEvents: paused streams do not block the reads and appends of their connection', async t => {
+  const { client, memory } = await serveEvents(t, { memoryBytesMax: 64 * MIB })
+  await client.append([...[0, 1, 2].map(i => testEvent('large', i, 2 * MIB)), event('small', 0)])
+  for (let i = 0; i < 40; i++) {
+    const paused = client.track()
+    paused.call.pause()
+    paused.send({ numberOfPermits: 10 })
+  }
+  await eventually(
+    () => memory.used > 28 * MIB && memory.node.borrowed === 0 && memory.waiting > 0,
+    'the streams have used up their memory'
+  )
+  await client.append([testEvent('large', 3, 3 * MIB)])
+  t.equal((await client.aggregate({ aggregateId: 'small', allowSnapshots: true })).length, 1)
+})
+
+t.test('ListEvents: a stream does not retain a long client id', async t => {
+  const { client, node } = await serveEvents(t)
+  const track = t.capture(node.store, 'track', node.store.track)
+  await client.append(run('a', 1))
+  const tracked = client.track()
+  tracked.send({ numberOfPermits: 1, clientId: 'x'.repeat(MIB) })
+  await eventually(() => tracked.tokens.length === 1, 'the stream works')
+  t.equal((track()[0]!.args[1] as { clientId: string }).clientId.length, 0)
+})

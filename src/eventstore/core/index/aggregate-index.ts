@@ -13,11 +13,13 @@ export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilt
 const NOTHING: ReadonlyMap<MapKey, number> = new Map()
 /** Reading this many ids and adding them to the filter takes about 2 ms. */
 const IDS_PER_SLICE = 500
+/** The most memory for indexes that are in the state store too. It covers a whole segment unless most events start a new aggregate. */
+export const WRITTEN_INDEX_BYTES_MAX = 32 * 1024 * 1024
 
 /**
  * Locates the events of each aggregate, with one index per extent. Checkpoints write the index of each completed extent to the state store.
- * Indexes that this process built also stay in memory for as long as their segment is active. Lookups go from newest to oldest: the active
- * extent, older extents in memory, then the state store.
+ * Indexes that this process built also stay in memory while their segment is active, up to a limit. Lookups go from newest to oldest: the
+ * active extent, older extents in memory, then the state store.
  */
 export class AggregateIndex {
   #active: ExtentIndex
@@ -50,6 +52,11 @@ export class AggregateIndex {
   /** Indexes of the completed extents that no checkpoint has written yet. */
   get pending(): readonly ExtentIndex[] {
     return this.#complete.slice(this.#written)
+  }
+
+  /** Estimated memory of the `pending` indexes. */
+  get pendingBytes(): number {
+    return memoryBytesOf(this.pending)
   }
 
   /** Returns an aggregate's highest sequence number, -1 if it does not exist, or undefined if `load` must read the number first. */
@@ -145,10 +152,11 @@ export class AggregateIndex {
     this.options.indexMemory.aggregateCacheBudget.remove(this.#sequenceCache.clear)
   }
 
-  /** Evicts the indexes that are already in the state store, except those of the active segment. */
+  /** Evicts the indexes that are already in the state store, except the newest ones of the active segment. */
   #evictWritten(): void {
     const written = this.#complete.slice(0, this.#written)
-    const count = written.filter(({ segment }) => segment !== this.#active.segment).length
+    let count = written.filter(({ segment }) => segment !== this.#active.segment).length
+    while (memoryBytesOf(written.slice(count)) > WRITTEN_INDEX_BYTES_MAX) count++
     if (count === 0) return
     this.#complete = this.#complete.slice(count)
     this.#written -= count
@@ -206,4 +214,8 @@ export class AggregateIndex {
   #inMemory(aggregateId: string): boolean {
     return this.#active.has(aggregateId) || this.#complete.some(index => index.has(aggregateId))
   }
+}
+
+function memoryBytesOf(indexes: readonly ExtentIndex[]): number {
+  return indexes.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0)
 }

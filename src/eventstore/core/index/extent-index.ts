@@ -34,11 +34,16 @@ export interface TimeIndexEntry {
 }
 
 const EVENTS_PER_TIME_POINT = 4096
+/** Estimated memory of a run and its map entry, apart from the characters of its id. */
+const RUN_BYTES = 200
+const POSITION_BYTES = 8
 
 /** The in-memory aggregate and time index of one extent (see `storage/segments/format/segment-extent.ts`). */
 export class ExtentIndex {
   readonly #runs = new Map<MapKey, MutableRun>()
   readonly timePoints: TimeIndexEntry[] = []
+  /** Estimated memory of the runs. With short events or long ids, it is several times the size of the extent. */
+  memoryBytes = 0
   #nextToken: number
 
   constructor(
@@ -59,6 +64,7 @@ export class ExtentIndex {
     this.#nextToken++
     if (aggregateId === undefined) return
     const run = this.#runs.get(mapKey(aggregateId))
+    this.memoryBytes += run === undefined ? RUN_BYTES + 2 * aggregateId.length : POSITION_BYTES
     if (run === undefined)
       this.#runs.set(mapKey(aggregateId), {
         aggregateId,

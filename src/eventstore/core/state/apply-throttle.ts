@@ -4,7 +4,7 @@ import type { StateOverlay } from './state-overlay.js'
 
 /** Copying this much takes a few milliseconds. */
 const BYTES_PER_PAUSE = 8 * 1024 * 1024
-/** The most memory that changed keys may use before entries wait for a checkpoint. The checkpoint in progress may hold as much again. */
+/** The most memory for changed keys and indexes before entries wait for a checkpoint. The checkpoint in progress may hold as much again. */
 export const UNCHECKPOINTED_BYTES_MAX = 64 * 1024 * 1024
 
 /**
@@ -17,6 +17,7 @@ export class ApplyThrottle {
 
   constructor(
     private readonly overlay: StateOverlay,
+    private readonly index: { readonly pendingBytes: number },
     private readonly flusher: SegmentFlusher,
     private readonly clock: Clock
   ) {}
@@ -35,7 +36,7 @@ export class ApplyThrottle {
     this.#nextPauseBytes = this.#writtenBytes + BYTES_PER_PAUSE
     await this.flusher.endBatch()
     await yieldToEventLoop(this.clock)
-    if (this.overlay.unfrozenBytes > UNCHECKPOINTED_BYTES_MAX) await checkpoint()
+    if (this.overlay.unfrozenBytes + this.index.pendingBytes > UNCHECKPOINTED_BYTES_MAX) await checkpoint()
   }
 
   get #writtenBytes(): number {

@@ -26,7 +26,7 @@ import type { PersistentStreamSummary } from './stream-summary.js'
 /** The initial position that the Java connector sends to request only new events. */
 const HEAD = -99
 const NAME_LENGTH_MAX = 500
-const DEFINITION_LENGTH_MAX = 32_768
+const DEFINITION_BYTES_MAX = 32_768
 const PARAMETERS_MAX = 1000
 
 /** Implements PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511. */
@@ -108,14 +108,14 @@ export class StreamApi {
   }
 
   /** Returns the status of all streams, after flushing pending acknowledgements so that the result reflects them. */
-  async list(): Promise<StreamStatus[]> {
+  async list(): Promise<Iterable<StreamStatus>> {
     await this.ready()
     await this.deliveries.flush()
     return this.statuses()
   }
 
   /** Returns the status of all streams, sorted by id, without a read barrier. Only the leader has client information. */
-  statuses(): StreamStatus[] {
+  statuses(): Iterable<StreamStatus> {
     return streamStatuses(this.store, this.state.current, this.deliveries)
   }
 
@@ -136,8 +136,8 @@ export class StreamApi {
     const { store } = this
     const result = await store.propose(
       encodeEntry(store.header(StreamEntry.change), Buffer.from(JSON.stringify(change))),
-      // Exempt from the storage quota, because reading must go on at the quota. The limits on streams already bound this state.
-      'exempt'
+      // Reading must go on at the storage quota. Only a new stream takes much space, and the limits on streams bound the rest.
+      change.kind === 'create' ? 'headroom' : 'exempt'
     )
     throwIfServerError(result)
     return result === true
@@ -198,9 +198,12 @@ function checkDefinition(definition: StreamDefinition): void {
   // Escaping can make the text six times as long, so check it before it is serialized too.
   const { policy, parameters, filter } = definition
   const length = parameters.reduce((sum, parameter) => sum + parameter.length, policy.length + filter.length)
-  if (length > DEFINITION_LENGTH_MAX || serializeSelection(definition).length > DEFINITION_LENGTH_MAX)
+  if (
+    length > DEFINITION_BYTES_MAX ||
+    Buffer.byteLength(serializeSelection(definition)) > DEFINITION_BYTES_MAX
+  )
     throw invalidRequestError(
-      `The filter and sequencing policy of a persistent stream may have at most ${DEFINITION_LENGTH_MAX} characters in total`
+      `The filter and sequencing policy of a persistent stream may have at most ${DEFINITION_BYTES_MAX} bytes in total`
     )
 }
 

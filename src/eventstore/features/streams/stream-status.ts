@@ -1,7 +1,7 @@
 import type { ApiServices } from '../../core/feature.js'
 import type { DeliveryManager } from './delivery/delivery-manager.js'
 import type { StreamDelivery } from './delivery/stream-delivery.js'
-import type { StreamDefinition } from './stream-record.js'
+import type { StreamDefinition, StreamRecord } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 import type { SegmentStatus } from './stream-summary.js'
 
@@ -12,23 +12,33 @@ export interface StreamStatus extends StreamDefinition {
   readonly segments: readonly SegmentStatus[]
 }
 
-/** Returns the status of every stream, sorted by id. */
-export function streamStatuses(
+/**
+ * Yields the status of every stream, sorted by id. Each status is read when it is requested, because all of them together can take tens of
+ * megabytes. A stream that has been deleted by then is skipped.
+ */
+export function* streamStatuses(
   store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
   state: StreamState,
   deliveries: Pick<DeliveryManager, 'get'>
-): StreamStatus[] {
-  const records = [...state.records.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
-  return records.map(({ id, definition, generation, positions, errors }) => {
-    const delivery = deliveries.get(id)
-    const segments = positions.map((position, segment) => {
-      const lease = currentLease(delivery, segment, generation)
-      const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
-      const lag = lagAfter(store, lease?.processedToken ?? position)
-      return { segment, position, lag, clientId, error: errors[segment] ?? '' }
-    })
-    return { id, ...definition, clients: delivery?.clients ?? 0, segments }
+): Iterable<StreamStatus> {
+  for (const id of [...state.records.keys()].sort()) {
+    const record = state.records.get(id)
+    if (record !== undefined) yield statusOf(record, store, deliveries.get(id))
+  }
+}
+
+function statusOf(
+  { id, definition, generation, positions, errors }: StreamRecord,
+  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
+  delivery: StreamDelivery | undefined
+): StreamStatus {
+  const segments = positions.map((position, segment) => {
+    const lease = currentLease(delivery, segment, generation)
+    const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
+    const lag = lagAfter(store, lease?.processedToken ?? position)
+    return { segment, position, lag, clientId, error: errors[segment] ?? '' }
   })
+  return { id, ...definition, clients: delivery?.clients ?? 0, segments }
 }
 
 /** The totals of one persistent stream over its segments. */
