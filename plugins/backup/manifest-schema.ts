@@ -3,7 +3,8 @@ import { NODE_ROLES } from '../../src/cluster/index.js'
 import { GAP_CAUSES } from './gaps.js'
 
 // The upper bounds are the widths of the fields in which the journal and the event files store these numbers.
-const Uint48 = Type.Integer({ minimum: 0, maximum: 2 ** 48 - 1 })
+// Counters must leave room to go on counting after the restore.
+const Uint48 = Type.Integer({ minimum: 0, maximum: 2 ** 47 })
 const Uint32 = Type.Integer({ minimum: 0, maximum: 2 ** 32 - 1 })
 const Id = Type.Integer({ minimum: 1, maximum: 2 ** 31 - 1 })
 const Ids = Type.Array(Id)

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Logger } from '../../../src/kernel/index.js'
+import type { Logger, TickBudget } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
 import type { FlushScheduler } from './flush-scheduler.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
@@ -9,6 +9,8 @@ export interface SocketConnectionOptions extends GrpcOptions {
   readonly log: Logger
   readonly flushScheduler: FlushScheduler
   readonly throttle: UnauthenticatedThrottle
+  /** The time spent on reading, in milliseconds. It is shared by all connections. */
+  readonly readBudget: TickBudget
   readonly isUnauthenticated: (peer: string) => boolean
 }
 
@@ -16,8 +18,12 @@ export interface SocketConnectionOptions extends GrpcOptions {
 const CLOSING_MS = 1000
 /** Unauthenticated input is processed in slices of this size. The first slice is never throttled, so that a client can authenticate. */
 const SLICE_BYTES = 2048
-/** If processing a chunk takes longer than this, yield to the event loop. Otherwise Node.js reads up to 2 MiB from one socket at once. */
-const READ_MS_MAX = 10
+/** The time for reading from all connections in one event loop iteration. */
+export const READ_MS_MAX = 10
+/** Once that time is used up, a connection still gets this much for a new chunk, so that light clients do not wait for heavy ones. */
+const TURN_MS = 2
+/** A chunk of this size means that more input is waiting. Unless the socket is paused, Node.js reads up to 32 of them at once. */
+const FULL_CHUNK_BYTES = 16 * 1024
 
 /** Binds a `GrpcConnection` to its TCP or TLS socket. */
 export class SocketConnection implements ByteSink {
@@ -72,10 +78,20 @@ export class SocketConnection implements ByteSink {
 
   #read(chunk: Buffer): void {
     if (this.options.isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
-    else if (this.#receive(chunk) > READ_MS_MAX) {
-      this.socket.pause()
-      setImmediate(() => this.socket.resume())
+    else this.#readAuthenticated(chunk)
+  }
+
+  /** One chunk can start hundreds of calls. If they take too long, the connection waits for its turns in later iterations. */
+  #readAuthenticated(chunk: Buffer): void {
+    const { readBudget } = this.options
+    const isDone = this.#receive(chunk, readBudget.isExhausted ? TURN_MS : READ_MS_MAX, readBudget)
+    if (isDone && (chunk.length < FULL_CHUNK_BYTES || !readBudget.isExhausted)) return
+    this.socket.pause()
+    const takeTurn = () => {
+      if (this.socket.destroyed || this.#receive(undefined, TURN_MS, readBudget)) this.socket.resume()
+      else readBudget.run(takeTurn)
     }
+    readBudget.run(takeTurn)
   }
 
   #readUnauthenticated(chunk: Buffer): void {
@@ -89,9 +105,9 @@ export class SocketConnection implements ByteSink {
       const slice = rest.subarray(0, SLICE_BYTES)
       rest = rest.subarray(slice.length)
       this.#unauthenticatedBytes += slice.length
-      throttle.spend(this.#receive(slice))
+      this.#receive(slice, Number.POSITIVE_INFINITY, throttle)
     }
-    if (rest.length > 0) this.#receive(rest)
+    if (rest.length > 0) this.#readAuthenticated(rest)
   }
 
   #waitForThrottle(rest: Buffer): void {
@@ -104,11 +120,12 @@ export class SocketConnection implements ByteSink {
     this.options.throttle.waiting.add(this.#resumeReading)
   }
 
-  /** Processes a chunk and returns the elapsed time in milliseconds. */
-  #receive(chunk: Buffer): number {
+  /** Processes a chunk, or else the rest of the last one, for about `sliceMs`. Charges the time, and returns whether it has finished. */
+  #receive(chunk: Buffer | undefined, sliceMs: number, budget: { spend(ms: number): void }): boolean {
+    const { http2 } = this.#grpc
     const startMs = this.options.nowMs()
     try {
-      this.#grpc.http2.receive(chunk)
+      return chunk === undefined ? http2.proceed(startMs + sliceMs) : http2.receive(chunk, startMs + sliceMs)
     } catch (error) {
       // Contain a bug in the protocol code to this one connection.
       this.options.log.error(
@@ -116,7 +133,10 @@ export class SocketConnection implements ByteSink {
         'unexpected error while reading from a client; closing the connection'
       )
       this.socket.destroy()
+      return true
+    } finally {
+      const elapsedMs = this.options.nowMs() - startMs
+      if (elapsedMs > 0) budget.spend(elapsedMs)
     }
-    return this.options.nowMs() - startMs
   }
 }

@@ -1,4 +1,5 @@
 import type { Loan } from '../../kernel/index.js'
+import { TickBudget } from '../../kernel/index.js'
 import { overloadError } from '../admission.js'
 import type {
   GrpcMethod,
@@ -82,6 +83,10 @@ export function listStreamMethod(
   return { ...options, kind: 'serverStream', path, open: call => new ListResponder(call, handler) }
 }
 
+/** Encoding a list takes up to about 100 ns per byte, so all lists together encode this many bytes per event loop iteration. */
+const listBudget = new TickBudget(128 * 1024)
+const MESSAGE_COST_BYTES = 64
+
 class ListResponder implements StreamListener {
   #messages: Iterator<Buffer> | undefined
 
@@ -110,14 +115,26 @@ class ListResponder implements StreamListener {
   }
 
   onDrain(): void {
-    const messages = this.#messages
-    if (messages === undefined) return
-    for (;;) {
-      const next = messages.next()
-      if (next.done) break
-      if (!this.call.write(next.value)) return
+    listBudget.run(this.#send)
+  }
+
+  readonly #send = (): void => {
+    try {
+      for (let next = this.#messages?.next(); next !== undefined; next = this.#messages?.next()) {
+        if (next.done) {
+          this.#messages = undefined
+          this.call.end()
+          return
+        }
+        listBudget.spend(MESSAGE_COST_BYTES + next.value.length)
+        if (!this.call.write(next.value)) return
+        if (!listBudget.isExhausted) continue
+        this.onDrain()
+        return
+      }
+    } catch (error) {
+      this.#messages = undefined
+      this.call.fail(error)
     }
-    this.#messages = undefined
-    this.call.end()
   }
 }

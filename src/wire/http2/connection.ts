@@ -47,6 +47,8 @@ export class Http2Connection {
   #tasks: (() => void)[] = []
   #pingQueuedAt = -1
   #isDrained = false
+  /** The tasks of `afterInput`. Undefined unless `receive` has been interrupted. */
+  #afterInput: (() => void)[] | undefined
 
   constructor(
     private readonly sink: ByteSink,
@@ -77,19 +79,42 @@ export class Http2Connection {
     if (!this.#isClosed) this.#fail(new ConnectionError(Http2ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
 
-  /** Processes bytes read from the socket. On a protocol violation, sends GOAWAY and closes the connection. */
-  receive(chunk: Buffer): void {
-    if (this.#isClosed) return
+  /**
+   * Processes bytes read from the socket. On a protocol violation, sends GOAWAY and closes the connection. Returns false if it has stopped
+   * because `nowMs` reached `untilMs`. In that case, call `proceed` until it returns true, before you pass further bytes.
+   */
+  receive(chunk: Buffer, untilMs = Number.POSITIVE_INFINITY): boolean {
+    if (this.#isClosed) return true
+    this.#reader.push(chunk)
+    return this.proceed(untilMs)
+  }
+
+  /** Continues an interrupted `receive`, with at least one frame. */
+  proceed(untilMs: number): boolean {
     this.#liveness.hasReceived = true
     const reader = this.#reader
     try {
-      reader.push(chunk)
-      while (!this.#isClosed && reader.next()) this.#onFrame(reader)
+      while (!this.#isClosed && reader.next()) {
+        this.#onFrame(reader)
+        if (this.options.nowMs() < untilMs) continue
+        this.#afterInput ??= []
+        return false
+      }
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       this.#fail(error)
     }
+    const tasks = this.#afterInput
+    this.#afterInput = undefined
+    if (tasks !== undefined) for (const task of tasks) task()
     this.#endIfDrained()
+    return true
+  }
+
+  /** Runs `task` now or, if `receive` has been interrupted, once the rest of its bytes have been processed. */
+  afterInput(task: () => void): void {
+    if (this.#afterInput === undefined) task()
+    else this.#afterInput.push(task)
   }
 
   /** Writes the frames that have been buffered since the sink's `schedule` was called. */

@@ -1,8 +1,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
-import { listStreamMethod } from '../../../src/wire/grpc/index.js'
+import { groupBy, systemClock } from '../../../src/kernel/index.js'
+import { listStreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
 import {
   activeCalls,
   connect,
@@ -225,4 +226,57 @@ t.test('an ended call does not retain its request while the response is unread',
   runInNewContext('gc()')
   t.ok(received!.deref() === undefined)
   stream.destroy()
+})
+
+/** Counts event loop iterations until the test ends. */
+function iterationCounter(t: Test): () => number {
+  let count = 0
+  let immediate = setImmediate(function next() {
+    count++
+    immediate = setImmediate(next)
+  })
+  t.teardown(() => clearImmediate(immediate))
+  return () => count
+}
+
+const largestGroup = (iterations: readonly number[]) =>
+  Math.max(...[...groupBy(iterations, iteration => iteration).values()].map(({ length }) => length))
+
+t.test('costly calls that arrive together are spread over event loop iterations, in order', async t => {
+  let nowMs = 0
+  const iteration = iterationCounter(t)
+  const served: { number: number; iteration: number }[] = []
+  const costly = unaryMethod('/test.Service/Costly', request => {
+    nowMs += 3
+    served.push({ number: request[0]!, iteration: iteration() })
+    return request
+  })
+  const clock = { ...systemClock, monotonicMs: () => nowMs }
+  const server = await serve(t, [costly], { transport: 'own', clock })
+  const session = connect(t, server.port)
+  await exchange(session, costly.path, [Buffer.of(0)])
+  const numbers = Array.from({ length: 200 }, (_, i) => i + 1)
+  await Promise.all(numbers.map(number => exchange(session, costly.path, [Buffer.of(number)])))
+  t.same(
+    served.map(({ number }) => number),
+    [0, ...numbers]
+  )
+  t.ok(largestGroup(served.map(({ iteration }) => iteration)) <= 10)
+})
+
+t.test('lists that are requested together are encoded over several event loop iterations', async t => {
+  const iteration = iterationCounter(t)
+  const encodedIn: number[] = []
+  const list = listStreamMethod('/test.Service/List', function* () {
+    for (let i = 0; i < 4; i++) {
+      encodedIn.push(iteration())
+      yield Buffer.alloc(8192)
+    }
+  })
+  const session = connect(t, (await serve(t, [list])).port)
+  const responses = await Promise.all(
+    Array.from({ length: 100 }, () => exchange(session, list.path, [Buffer.of(1)]))
+  )
+  t.ok(responses.every(({ status, messages }) => status === '0' && messages.length === 4))
+  t.ok(largestGroup(encodedIn) <= 32)
 })

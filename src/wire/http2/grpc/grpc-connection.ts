@@ -60,7 +60,8 @@ export class GrpcConnection implements RequestHandler, CallOwner {
    */
   afterRoundTrip(task: () => void): void {
     this.http2.afterRoundTrip(() => {
-      if (this.#ackedTasks.push(task) === 1) setImmediate(() => this.#runAckedTasks())
+      if (this.#ackedTasks.push(task) === 1)
+        setImmediate(() => this.http2.afterInput(() => this.#runAckedTasks()))
     })
   }
 

@@ -43,7 +43,12 @@ for (const kind of ['unary', 'clientStream'] as const) {
 t.test(
   'a half-close does not commit if the client cancels in the same write as its PING acknowledgment',
   async t => {
-    for (const isCancelled of [false, true]) {
+    for (const [isCancelled, isInterrupted] of [
+      [false, false],
+      [true, false],
+      [false, true],
+      [true, true]
+    ]) {
       const events: string[] = []
       const listener = {
         onMessage: () => void events.push('message'),
@@ -65,8 +70,11 @@ t.test(
         Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, request), frame(0, 1, 1, message)])
       )
       const pong = frame(6, 1, 0, Buffer.alloc(8))
-      http2.receive(isCancelled ? Buffer.concat([pong, frame(3, 0, 1, Buffer.from([0, 0, 0, 8]))]) : pong)
+      const write = isCancelled ? Buffer.concat([pong, frame(3, 0, 1, Buffer.from([0, 0, 0, 8]))]) : pong
+      let isDone = http2.receive(write, isInterrupted ? -1 : undefined)
+      t.equal(isDone, !isInterrupted)
       await new Promise(resolve => setImmediate(resolve))
+      while (!isDone) isDone = http2.proceed(-1)
       t.same(events, ['message', isCancelled ? 'gone' : 'end'])
     }
   }
