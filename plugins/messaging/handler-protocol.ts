@@ -7,7 +7,6 @@ import {
   InstructionStream,
   type InstructionStreamOptions
 } from './instruction-stream.js'
-import type { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 /** Field numbers that `CommandProviderOutbound` and `QueryProviderOutbound` have in common. */
 const FIELDS = { subscribe: 1, unsubscribe: 2, flowControl: 3, response: 4 }
@@ -35,7 +34,7 @@ export function serveHandler<S extends HandlerStream>(
   options: ServeHandlerOptions
 ): StreamListener {
   const { schema, fields } = protocol
-  const process = (field: number, request: Buffer, retained: RegistrationMemoryTracker): boolean => {
+  const process = (field: number, request: Buffer): boolean => {
     switch (field) {
       case FIELDS.response:
         stream.respond(request)
@@ -43,23 +42,14 @@ export function serveHandler<S extends HandlerStream>(
       case FIELDS.flowControl: {
         const { clientId, permits } = decodeMessage(FlowControl, request)
         stream.addPermits(clientId, permits)
-        retained.identify(request)
         return true
       }
-      case FIELDS.subscribe: {
-        const subscription = protocol.decodeSubscription(request)
-        stream.subscribe(subscription)
-        // Subscribing to a command again replaces the earlier subscription. Subscribing to a query again adds a result name.
-        if (stream.kind === 'command') retained.replace(subscription.name, request)
-        else retained.add(subscription.name, request)
+      case FIELDS.subscribe:
+        stream.subscribe(protocol.decodeSubscription(request))
         return true
-      }
-      case FIELDS.unsubscribe: {
-        const { name } = protocol.decodeSubscription(request)
-        stream.unsubscribe(name)
-        retained.remove(name)
+      case FIELDS.unsubscribe:
+        stream.unsubscribe(protocol.decodeSubscription(request).name)
         return true
-      }
       default:
         return field === fields.ack || protocol.processOther?.(stream, field, request) === true
     }

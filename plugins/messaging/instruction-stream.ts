@@ -11,7 +11,6 @@ import {
   validateMessage
 } from '../../src/wire/index.js'
 import { InstructionAcks } from './instruction-acks.js'
-import { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 /** Maximum number of warnings logged per stream. Without this limit, a client could fill the disk by sending invalid messages. */
 const WARNINGS_MAX = 10
@@ -48,7 +47,7 @@ export interface InstructionStreamOptions {
   /** The kind of client, for log messages; for example `command handler`. */
   readonly sender: string
   /** Processes the `oneof` member with the number `field`. Returns false if the field is unknown. */
-  readonly process: (field: number, request: Buffer, retained: RegistrationMemoryTracker) => boolean
+  readonly process: (field: number, request: Buffer) => boolean
   /** Called instead of `process` for a message that is invalid. */
   readonly refuse?: (message: Buffer, error: unknown) => void
 }
@@ -56,7 +55,6 @@ export interface InstructionStreamOptions {
 /** Receives and acknowledges the instructions on a command, query or platform stream. */
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
-  readonly #retained: RegistrationMemoryTracker
   /** The work that waits for the scheduler, in order. The call is paused meanwhile, so this holds little more than one message. */
   readonly #backlog: (() => void)[] = []
   #isBacklogged = false
@@ -72,7 +70,6 @@ export class InstructionStream implements StreamListener {
       resume: () => this.#resume()
     }
     this.#acks = new InstructionAcks(flow, fields.outboundAck, nodeName)
-    this.#retained = new RegistrationMemoryTracker(call)
   }
 
   /** Processes one message. An error affects only that message, and the stream stays open. */
@@ -146,7 +143,7 @@ export class InstructionStream implements StreamListener {
   #receive(field: number, request: Buffer, instructionId: string): void {
     try {
       if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
-      if (this.options.process(field, request, this.#retained)) this.#acks.received(instructionId)
+      if (this.options.process(field, request)) this.#acks.received(instructionId)
       else this.#acks.unsupported(instructionId)
     } catch (error) {
       this.#fail(instructionId, error)

@@ -2,12 +2,12 @@ import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { type Logger, nodeIdentity, type Services, type Settings } from '../../src/kernel/index.js'
 import type { MessagingNode, MessagingOptions, PeerOptions } from '../../src/messaging/index.js'
+import { CALL_LIMITS } from '../../src/peers/index.js'
 import { GrpcEndpoint, messageBytesMax } from '../../src/wire/grpc/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const GIBIBYTE = 1024 ** 3
 const IN_PROGRESS_PER_GIBIBYTE = 25_000
-const UNSENT_BYTES_MAX = 32 * 1024 * 1024
 
 /** Reads the messaging options from the properties. */
 export function messagingOptions(settings: Settings): MessagingOptions {
@@ -28,7 +28,6 @@ export function messagingOptions(settings: Settings): MessagingOptions {
     queries: {
       ...common,
       waitMs: 5_000,
-      unsentBytesMax: UNSENT_BYTES_MAX,
       subscriptionsMax: 25_000,
       timeoutMs: settings.number(`${PREFIX}.default-query-timeout`),
       inProgressMax: inProgressMax(settings.number(`${PREFIX}.query-cache-capacity`)),
@@ -75,7 +74,7 @@ function peerOptions(settings: Settings): PeerOptions {
   })
   return {
     waitingMax: 10_000,
-    unsentBytesMax: UNSENT_BYTES_MAX,
+    unsentBytesMax: CALL_LIMITS.waitingBytesMax / 2,
     commandPermits: permits('command'),
     queryPermits: permits('query'),
     loadDelayMs: settings.number(`${PREFIX}.cluster.metrics-distribute-delay`),

@@ -5,7 +5,6 @@ import { ClientIdentification, EventProcessorInfo, PlatformInfo } from '../../sr
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, messageSchema, validateMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
-import type { RegistrationMemoryTracker } from './registration-memory-tracker.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
 const IDENTIFICATION_SCHEMA = messageSchema('control.ClientIdentification')
@@ -87,14 +86,13 @@ function openStream(call: StreamCall, { platform, node, scheduler }: Messaging, 
     scheduler,
     sender: 'client',
     isUrgent: field => field === FIELDS.heartbeat,
-    process: (field, request, retained) => receive(session, retained, field, request)
+    process: (field, request) => receive(session, field, request)
   })
 }
 
 /** Applies an instruction to the session. Returns false if the instruction is unknown. */
 function receive(
   session: ClientSession,
-  retained: RegistrationMemoryTracker,
   field: number,
   request: Buffer
 ): boolean {
@@ -102,14 +100,12 @@ function receive(
     case FIELDS.heartbeat:
       session.heartbeat()
       return true
-    case FIELDS.eventProcessorInfo: {
-      session.processorInfo(decodeMessage(EventProcessorInfo, request), retained.charge)
+    case FIELDS.eventProcessorInfo:
+      session.processorInfo(decodeMessage(EventProcessorInfo, request))
       return true
-    }
     case FIELDS.register: {
       const client = decodeMessage(ClientIdentification, request)
       session.register({ ...client, tags: new Map(Object.entries(client.tags)) })
-      retained.identify(request, Object.keys(client.tags).length)
       return true
     }
     case FIELDS.ack:

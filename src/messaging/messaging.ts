@@ -113,7 +113,8 @@ export class Messaging {
       clients,
       handlers: topology,
       admission,
-      memory
+      memory,
+      scheduler
     }
     this.commands = new CommandRouter(options.commands, routerDeps)
     this.queries = new QueryRouter(options.queries, routerDeps)
@@ -128,6 +129,7 @@ export class Messaging {
       topology,
       admission,
       processors,
+      scheduler,
       instructions: this.instructions,
       closeHandlers: (context, clientId, reason, error) => {
         this.commands.closeClient(context, clientId, reason, error)
@@ -198,10 +200,11 @@ export class Messaging {
 
   /** Moves clients to other nodes if this node no longer serves their context. */
   #moveUnservedClients(): void {
-    for (const { clientId, context } of this.clients.all()) {
-      if (this.served.serves(context) || this.clients.isMoving(clientId)) continue
+    const unserved = [...this.clients.all()].filter(({ context }) => !this.served.serves(context))
+    this.scheduler.forEach('<moves>', unserved, ({ clientId, context }) => {
+      if (this.served.serves(context) || this.clients.isMoving(clientId)) return
       this.#moves.move(clientId, `this node no longer serves clients of context ${context}`, context)
-    }
+    })
   }
 
   #advanceTimers(): void {

@@ -17,6 +17,8 @@ export interface DrainDeps {
 const TIMEOUT_WARNING =
   'stopping with messages still in progress; their callers will receive errors (increase myelin.grpc.drain-timeout to wait longer)'
 const POLL_INTERVAL_MS = 20
+/** Each request is written and logged, so this bounds the work of one poll. */
+const RECONNECTS_PER_POLL_MAX = 500
 /** Grace period for streaming queries. It is short, because a streaming query may never end and its caller can send it again. */
 const STREAMING_GRACE_MS = 1000
 /** Fraction of the drain timeout that is reserved for moving clients to other nodes. During this phase, all messages are accepted. */
@@ -105,11 +107,13 @@ class NodeDrain {
    */
   #requestReconnects(): void {
     const { clients, platform } = this.node
+    const clientIds = new Set<string>()
     for (const { clientId, streamId } of clients.all()) {
-      if (this.#work.busy.has(clientId) || this.#reconnectRequested.has(streamId)) continue
-      for (const client of clients.all())
-        if (client.clientId === clientId) this.#reconnectRequested.add(client.streamId)
-      platform.requestReconnect(clientId, 'the node is stopping')
+      if (clientIds.size === RECONNECTS_PER_POLL_MAX) break
+      if (!this.#work.busy.has(clientId) && !this.#reconnectRequested.has(streamId)) clientIds.add(clientId)
     }
+    for (const { clientId, streamId } of clients.all())
+      if (clientIds.has(clientId)) this.#reconnectRequested.add(streamId)
+    for (const clientId of clientIds) platform.requestReconnect(clientId, 'the node is stopping')
   }
 }

@@ -2,12 +2,15 @@ import type { Clock } from '../../kernel/index.js'
 
 /** No further task starts in an event loop tick once the tasks of that tick have taken this long. */
 const SLICE_MS = 10
+/** A job lets the other tasks take their turn after this many steps. */
+const STEPS_PER_TASK_MAX = 500
 /** The lane of the tasks that serve all contexts. No context has this name. */
 const SHARED_LANE = ''
 
 /**
- * Spreads work that clients can trigger in bulk, such as registrations and lists, over event loop ticks. A task runs at once while
- * the tick has time left. Otherwise it waits, and the contexts are served round-robin. Each open call has at most a few waiting tasks.
+ * Spreads work that comes in bulk, such as registrations, lists and the server's own bursts, over event loop ticks. A task runs at once
+ * while the tick has time left. Otherwise it waits, and the contexts are served round-robin. Each open call has at most a few waiting
+ * tasks. Unlike a `TickBudget`, which suits work of a known size, it measures time.
  */
 export class FairScheduler {
   /** The waiting tasks by context, with the next context first. */
@@ -49,6 +52,38 @@ export class FairScheduler {
         }
       })
     )
+  }
+
+  /**
+   * Returns a function that starts a job, unless it is already running. The job calls `step` until it returns false, because nothing is
+   * left to do or the receiver has signalled backpressure. A step must be short, and must not throw.
+   */
+  job(context: string, step: () => boolean): () => void {
+    let isRunning = false
+    const task = () => {
+      const endMs = this.clock.monotonicMs() + SLICE_MS
+      for (let steps = 0; steps < STEPS_PER_TASK_MAX && this.clock.monotonicMs() < endMs; steps++) {
+        if (step()) continue
+        isRunning = false
+        return
+      }
+      this.enqueue(context, task)
+    }
+    return () => {
+      if (isRunning) return
+      isRunning = true
+      this.run(context, task)
+    }
+  }
+
+  /** Calls `action` for each item, as a job. */
+  forEach<T>(context: string, items: Iterable<T>, action: (item: T) => void = () => {}): void {
+    const iterator = items[Symbol.iterator]()
+    this.job(context, () => {
+      const { done, value } = iterator.next()
+      if (!done) action(value)
+      return !done
+    })()
   }
 
   #execute(task: () => void): void {

@@ -1,10 +1,11 @@
-import { ServerError } from '../../wire/index.js'
+import { overloadError, ServerError } from '../../wire/index.js'
 import { checkName, NAME_CHARACTERS_MAX, peekName, truncate } from '../client-text.js'
 import { type ClientRegistry, clientStreamId } from '../clients/client-registry.js'
 import { entriesOf } from '../clients/entry-quota.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { invalidResponseFailure, type MessageFailure } from './error-response.js'
-import { Handler, type HandlerOwner, RESULT_NAMES_MAX, type RegistrationRequest } from './handler.js'
+import { Handler, type HandlerOwner, type RegistrationRequest, registrationBytes } from './handler.js'
 
 /** Field number of `request_identifier` in `CommandResponse` and `QueryResponse`. */
 const REQUEST_IDENTIFIER_FIELD = 7
@@ -16,6 +17,8 @@ export const REGISTRATIONS_MAX = 10_000
 const STREAMS_PER_CLIENT_MAX = 1000
 /** A stream counts as this many registrations, because routing a message considers each stream, with its tags and virtual nodes. */
 const STREAM_ENTRIES = 5
+/** A stream with more registrations is closed in steps, because each removal is reported to all other nodes. */
+const CLOSED_AT_ONCE_MAX = 500
 
 /** A registration request as a client sends it. */
 export interface ClientRegistrationRequest extends RegistrationRequest {
@@ -27,7 +30,7 @@ export interface ClientRegistrationRequest extends RegistrationRequest {
 export interface StreamOwner<S> extends HandlerOwner<S> {
   /** The number of open streams that have identified themselves with each client id. */
   readonly streamsPerClient: Map<string, number>
-  readonly shared: { readonly clients: ClientRegistry; randomId(): string }
+  readonly shared: { readonly clients: ClientRegistry; readonly scheduler: FairScheduler; randomId(): string }
   /** Processes a `CommandResponse` or a `QueryResponse`. */
   responded(stream: S, response: Buffer): void
   /** Fails the message with the id `requestId`, because its handler has sent an invalid response. */
@@ -46,8 +49,6 @@ export abstract class HandlerStream extends Handler {
   protected abstract override readonly owner: StreamOwner<this>
   #componentName: string | undefined
   #isClosed = false
-  /** What each registered name counts as in the `EntryQuota`, and its result names. */
-  readonly #listed = new Map<string, { entries: number; resultNames: string[] }>()
   /** What the stream itself counts as. */
   #ownEntries = 0
 
@@ -84,22 +85,7 @@ export abstract class HandlerStream extends Handler {
     }
     // Result names are only displayed, and those of nested generic types can be long.
     const resultName = truncate(request.resultName ?? '', NAME_CHARACTERS_MAX)
-    const listed = this.#listed.get(request.name) ?? { entries: 0, resultNames: [] }
-    if (!listed.resultNames.includes(resultName) && listed.resultNames.length < RESULT_NAMES_MAX) {
-      const entries = entriesOf(request.name, resultName, this.clientId, this.componentName)
-      this.#changeEntries(entries)
-      this.#listed.set(request.name, {
-        entries: listed.entries + entries,
-        resultNames: listed.resultNames.concat(resultName)
-      })
-    }
     this.register({ ...request, resultName })
-  }
-
-  override unsubscribe(name: string): void {
-    this.#changeEntries(-(this.#listed.get(name)?.entries ?? 0))
-    this.#listed.delete(name)
-    super.unsubscribe(name)
   }
 
   /** Whether the client still has to respond to a message. It must respond to every command, but not to a cancelled query. */
@@ -135,9 +121,8 @@ export abstract class HandlerStream extends Handler {
   close(reason: string): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.unsubscribeAll()
-    this.#changeEntries(-this.#ownEntries)
-    this.owner.streamClosed(this, reason)
+    if (this.byName.size <= CLOSED_AT_ONCE_MAX) this.#finishClosing(reason)
+    else this.owner.shared.scheduler.forEach(this.context, this.#closeInSteps(reason))
   }
 
   /** Closes the stream and ends the call, with `error` if one is given. */
@@ -153,8 +138,31 @@ export abstract class HandlerStream extends Handler {
     this.sentSinceResponse = 0
   }
 
-  #changeEntries(entries: number): void {
+  protected countEntry(texts: readonly string[], change: 1 | -1): void {
+    const entries = entriesOf(...texts, this.clientId, this.componentName)
+    this.#count(change * entries, change * registrationBytes(texts))
+  }
+
+  /** Messages that are routed to the stream in the meantime stay in its queue, and are released with the others. */
+  *#closeInSteps(reason: string): Iterable<void> {
+    this.queue.hold(true)
+    yield* this.unsubscribeInSteps()
+    this.#finishClosing(reason)
+  }
+
+  #finishClosing(reason: string): void {
+    this.unsubscribeAll()
+    this.#count(-this.#ownEntries, 0)
+    this.owner.streamClosed(this, reason)
+    this.releaseAccount()
+  }
+
+  /** Changes the stream's use of the `EntryQuota` and of memory. Throws AXONIQ-1900, and changes neither, if one has no room. */
+  #count(entries: number, bytes: number): void {
+    const { memory } = this.out
+    if (bytes > 0 && !memory.fits(bytes)) throw overloadError(memory, bytes)
     this.owner.shared.clients.quota.change(this.context, 'handler registrations', entries)
+    memory.charge(bytes)
   }
 
   /** Sets the client id. The stream keeps the first id that it receives and ignores later ids. */
@@ -167,7 +175,7 @@ export abstract class HandlerStream extends Handler {
       throw new ServerError('AXONIQ-1900', message)
     }
     const entries = STREAM_ENTRIES - 1 + entriesOf(clientId)
-    this.#changeEntries(entries)
+    this.#count(entries, registrationBytes([clientId]))
     this.#ownEntries = entries
     this.clientId = clientId
     this.owner.streamsPerClient.set(clientId, streams + 1)

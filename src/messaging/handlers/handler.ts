@@ -6,6 +6,20 @@ const DEFAULT_LOAD_FACTOR = 100
 /** Maximum number of result names that are stored for one query of one handler. */
 export const RESULT_NAMES_MAX = 100
 
+/** Estimated memory of a registration with its route, or of a stream's identity, without their texts. */
+const REGISTRATION_BYTES = 1024
+/** A character takes up to two bytes, and some texts are copied into keys. */
+const CHARACTER_BYTES = 4
+const TAG_BYTES = 128
+
+/** Estimates the memory of a registration, a handler or a client with these texts and tags. */
+export function registrationBytes(texts: readonly string[], tags: Iterable<[string, string]> = []): number {
+  let bytes = REGISTRATION_BYTES
+  for (const { length } of texts) bytes += length * CHARACTER_BYTES
+  for (const [key, value] of tags) bytes += TAG_BYTES + (key.length + value.length) * CHARACTER_BYTES
+  return bytes
+}
+
 export type MessageKind = 'command' | 'query'
 
 /** A client's request to handle a named command or query. It is sent to other nodes as JSON, so its members must not be renamed. */
@@ -73,7 +87,10 @@ export abstract class Handler {
   protected readonly byName = new Map<string, HandlerRegistration>()
   /** Number of commands or queries that were sent to the handler since it last responded. Meaningful only for a local handler. */
   sentSinceResponse = 0
-  #queueName: string | undefined
+  /** The result names of each registration. A command has one, which is empty. */
+  readonly #resultNames = new Map<string, readonly string[]>()
+  /** An empty reservation in the account of the queue. Forking it saves looking up that account for each message. */
+  #queueMemory: Reservation | undefined
 
   get kind(): MessageKind {
     return this.owner.kind
@@ -89,16 +106,31 @@ export abstract class Handler {
 
   /** Opens the reservation for a message that is queued for this handler or awaits its response. */
   reserve(): Reservation {
-    this.#queueName ??= `${this.streamId} (${this.kind} queue)`
-    return this.owner.reserve(this.#queueName)
+    this.#queueMemory ??= this.owner.reserve(`${this.streamId} (${this.kind} queue)`)
+    return this.#queueMemory.fork()
   }
 
   handles(name: string): boolean {
     return this.byName.has(name)
   }
 
-  /** Adds or replaces the registration for a message name. A query has a single registration, even if it has several result names. */
+  /** Returns the requests that recreate the registration of a name on another node. */
+  requestsOf(name: string): RegistrationRequest[] {
+    const { loadFactor } = this.byName.get(name)!
+    if (this.kind === 'command') return [{ name, loadFactor }]
+    return this.#resultNames.get(name)!.map(resultName => ({ name, resultName }))
+  }
+
+  /**
+   * Adds or replaces the registration for a message name. A query has a single registration, even if it has several result names. Throws,
+   * and changes nothing, if `countEntry` does.
+   */
   register({ name, loadFactor, resultName = '' }: RegistrationRequest): void {
+    const resultNames = this.#resultNames.get(name) ?? []
+    if (!resultNames.includes(resultName) && resultNames.length < RESULT_NAMES_MAX) {
+      this.countEntry([name, resultName], 1)
+      this.#resultNames.set(name, resultNames.concat(resultName))
+    }
     const registration: HandlerRegistration = {
       kind: this.kind,
       context: this.context,
@@ -118,10 +150,25 @@ export abstract class Handler {
     const registration = this.byName.get(name)
     if (registration === undefined) return
     this.byName.delete(name)
+    for (const resultName of this.#resultNames.get(name)!) this.countEntry([name, resultName], -1)
+    this.#resultNames.delete(name)
     this.owner.unsubscribed(this, registration)
   }
 
   unsubscribeAll(): void {
     for (const name of [...this.byName.keys()]) this.unsubscribe(name)
   }
+
+  /** Like `unsubscribeAll`, in steps. */
+  *unsubscribeInSteps(): Iterable<void> {
+    for (const name of this.byName.keys()) yield this.unsubscribe(name)
+  }
+
+  /** Lets the account of the queue go, once the handler is gone. */
+  releaseAccount(): void {
+    this.#queueMemory?.close()
+  }
+
+  /** Accounts for a name and result name that are added (1) or removed (-1). */
+  protected abstract countEntry(texts: readonly string[], change: 1 | -1): void
 }

@@ -39,7 +39,7 @@ export abstract class PerContextRouter<
   readonly observers = new Set<HandlerObserver>()
   abstract readonly shared: RouterState
   abstract readonly routes: RoutingTable<H>
-  abstract readonly awaited: Pick<HandlerWaitQueue<unknown>, 'expect'>
+  abstract readonly awaited: Pick<HandlerWaitQueue<unknown>, 'expect' | 'expected'>
 
   constructor(readonly name: string) {}
 

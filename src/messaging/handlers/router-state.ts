@@ -1,5 +1,6 @@
 import type { Clock, Logger, SharedResource } from '../../kernel/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { ShutdownGate } from '../shutdown-gate.js'
 import { limitExceededFailure, type MessageFailure } from './error-response.js'
 import type { MessageKind, RegistrationListener } from './handler.js'
@@ -31,6 +32,7 @@ export interface RouterDeps {
   readonly handlers: RegistrationListener
   readonly admission: ShutdownGate
   readonly memory: SharedResource
+  readonly scheduler: FairScheduler
 }
 
 /** Estimated memory of a message in progress, excluding its bytes. */
@@ -49,6 +51,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly admission: ShutdownGate
   readonly stats: MessageStats
   readonly memory: SharedResource
+  readonly scheduler: FairScheduler
   /** Number of messages that are in progress in all contexts. */
   inProgress = 0
 
@@ -66,6 +69,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     this.admission = deps.admission
     this.stats = new MessageStats(deps.clock, deps.log)
     this.memory = deps.memory
+    this.scheduler = deps.scheduler
   }
 
   /** Returns the failure for a new message that would exceed a limit on the number of messages, or undefined if it can be admitted. */

@@ -84,7 +84,7 @@ export class HandlerLinks {
   stop(): void {
     this.#retry.stop()
     for (const offered of [...this.#offered]) offered.terminate(nodeStoppingError())
-    for (const remote of [...this.#remote.values()]) remote.close('this node is stopping')
+    for (const remote of [...this.#remote.values()]) remote.closeNow('this node is stopping')
   }
 
   /** Opens and closes outbound links so that they match the cluster's current list of nodes. */

@@ -11,9 +11,6 @@ export class InboundCommandRelay implements RemoteCommandCaller {
     private readonly context: CommandContextRouter,
     private readonly streams: StreamAdvertiser
   ) {
-    for (const stream of context.streams) {
-      for (const registration of stream.registrations) streams.subscribed(stream, registration)
-    }
     context.observers.add(streams)
   }
 

@@ -7,7 +7,6 @@ import { InboundQueryRelay } from './inbound-query-relay.js'
 import { LinkRecordWriter } from './link-record-writer.js'
 import {
   decodeRecord,
-  type ExpectedHandlerJson,
   type LinkRecord,
   type PermitsJson,
   RECORD_KINDS
@@ -16,7 +15,7 @@ import type { PeerOptions } from './peer-options.js'
 import { StreamAdvertiser } from './stream-advertiser.js'
 
 export interface InboundLinkDeps
-  extends Pick<MessagingComponents, 'commands' | 'queries' | 'clients' | 'admission'> {
+  extends Pick<MessagingComponents, 'commands' | 'queries' | 'clients' | 'admission' | 'scheduler'> {
   readonly options: PeerOptions
   closed(offered: InboundLink): void
 }
@@ -35,9 +34,9 @@ export class InboundLink implements StreamListener, ClientListener {
     private readonly call: StreamCall,
     private readonly deps: InboundLinkDeps
   ) {
-    const { options, commands, queries, clients, admission } = deps
+    const { options, commands, queries, clients, admission, scheduler } = deps
     this.#output = new LinkRecordWriter(call, options.unsentBytesMax)
-    this.#streams = new StreamAdvertiser(this.#output, () => admission.isLeaving)
+    this.#streams = new StreamAdvertiser(this.#output, call.context, scheduler, () => admission.isLeaving)
     this.#commands = new InboundCommandRelay(commands.context(call.context), this.#streams)
     this.#queries = new InboundQueryRelay(queries.context(call.context), this.#streams)
     this.#commandPermits = new PermitGranter(options.commandPermits, permits =>
@@ -49,12 +48,7 @@ export class InboundLink implements StreamListener, ClientListener {
     clients.addListener(this)
     this.#commandPermits.start()
     this.#queryPermits.start()
-    // Report the handlers that are reconnecting. A newly started peer does not know about them, so it would not hold their messages.
-    for (const { kind, awaited } of [commands.context(call.context), queries.context(call.context)]) {
-      for (const expected of awaited.expected())
-        this.#output.sendJson<ExpectedHandlerJson>(RECORD_KINDS.expected, 0, { kind, ...expected })
-    }
-    this.#output.send(RECORD_KINDS.ready)
+    this.#streams.start([commands.context(call.context), queries.context(call.context)])
   }
 
   get context(): string {
@@ -80,6 +74,7 @@ export class InboundLink implements StreamListener, ClientListener {
 
   onDrain(): void {
     this.#output.drained()
+    this.#streams.resume()
   }
 
   clientConnected({ context, clientId }: ConnectedClient): void {
@@ -94,7 +89,6 @@ export class InboundLink implements StreamListener, ClientListener {
   /** Asks the other node to stop using the local handlers, because this node is about to stop. */
   withdraw(): void {
     this.#streams.withdraw()
-    this.#output.send(RECORD_KINDS.withdrawn)
   }
 
   terminate(error: unknown): void {
@@ -122,6 +116,7 @@ export class InboundLink implements StreamListener, ClientListener {
 
   #close(): void {
     this.deps.clients.removeListener(this)
+    this.#streams.close()
     this.#commands.close()
     this.#queries.close()
     this.deps.closed(this)

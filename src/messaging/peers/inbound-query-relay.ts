@@ -19,11 +19,7 @@ export class InboundQueryRelay implements RemoteQueryCaller {
     private readonly context: QueryContextRouter,
     private readonly streams: StreamAdvertiser
   ) {
-    this.#subscriptions = new RemoteCallerSubscriptions(context.subscriptions, streams)
-    for (const { query, stream, resultNames } of context.routes.registrations()) {
-      if (stream.node !== undefined) continue
-      for (const resultName of resultNames) streams.subscribed(stream, { name: query, resultName })
-    }
+    this.#subscriptions = new RemoteCallerSubscriptions(context, streams)
     context.observers.add(this.#subscriptions).add(streams)
   }
 

@@ -1,4 +1,3 @@
-import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeRecord, type RecordKind } from './link-records.js'
 
@@ -9,16 +8,33 @@ const EMPTY = Buffer.alloc(0)
  */
 const RESPONSES_FACTOR = 1.5
 
-/** Writes records to a link, and tracks its unsent bytes. */
-export class LinkRecordWriter extends BoundedOutput<Pick<OutboundStream, 'write'>> {
-  /** Whether the link is too congested to accept query responses. Subscription query messages have a lower limit; see `isFull`. */
+/** Writes records to a link, and tracks how congested the connection is. */
+export class LinkRecordWriter {
+  #hasBackpressure = false
+
+  constructor(
+    private readonly out: Pick<OutboundStream, 'write' | 'unsentBytes'>,
+    private readonly unsentBytesMax = Number.POSITIVE_INFINITY
+  ) {}
+
+  get hasBackpressure(): boolean {
+    return this.#hasBackpressure
+  }
+
+  /** Whether the link is too congested to accept the updates of subscription queries. */
+  get isFull(): boolean {
+    return this.#exceeds(this.unsentBytesMax)
+  }
+
+  /** Whether the link is too congested to accept query responses. */
   get isFullOfResponses(): boolean {
-    return this.exceeds(RESPONSES_FACTOR)
+    return this.#exceeds(RESPONSES_FACTOR * this.unsentBytesMax)
   }
 
   /** Sends a record. Returns false to signal backpressure; the record is accepted either way. */
   send(kind: RecordKind, handler = 0, body: Buffer = EMPTY): boolean {
-    return this.write(encodeRecord(kind, handler, body))
+    if (!this.out.write(encodeRecord(kind, handler, body))) this.#hasBackpressure = true
+    return !this.#hasBackpressure
   }
 
   sendText(kind: RecordKind, handler: number, text: string): void {
@@ -27,5 +43,15 @@ export class LinkRecordWriter extends BoundedOutput<Pick<OutboundStream, 'write'
 
   sendJson<T>(kind: RecordKind, handler: number, value: T): void {
     this.sendText(kind, handler, JSON.stringify(value))
+  }
+
+  /** Clears the backpressure state after the transport has drained. */
+  drained(): void {
+    this.#hasBackpressure = false
+  }
+
+  /** Backpressure alone is not a failure, because a busy transport can make progress without ever draining completely. */
+  #exceeds(bytes: number): boolean {
+    return this.#hasBackpressure && (this.out.unsentBytes ?? 0) >= bytes
   }
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../kernel/index.js'
+import { type Reservation, reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
 import type { MessagingComponents } from '../components.js'
 import { LinkRecordWriter } from './link-record-writer.js'
@@ -18,7 +18,15 @@ import { RemoteQueryHandlers } from './remote-query-handlers.js'
 /** The path of the rpc that opens a link. All commands and queries between nodes travel over it. */
 export const HANDLER_LINK_PATH = '/myelin.Handlers/Use'
 
-export interface OutboundLinkDeps extends Pick<MessagingComponents, 'commands' | 'queries'> {
+/** The records that change the routing table. They come in bulk when a link opens, so they go through the scheduler. */
+const ROUTING_KINDS: ReadonlySet<number> = new Set([
+  RECORD_KINDS.handler,
+  RECORD_KINDS.added,
+  RECORD_KINDS.removed,
+  RECORD_KINDS.handlerClosed
+])
+
+export interface OutboundLinkDeps extends Pick<MessagingComponents, 'commands' | 'queries' | 'scheduler'> {
   readonly options: PeerOptions
   readonly calls: NodeCalls
   /** Called when the other node announces that it is about to stop. */
@@ -35,20 +43,30 @@ export class OutboundLink implements NodeCallListener {
   readonly #output: LinkRecordWriter
   readonly #commands: RemoteCommandHandlers
   readonly #queries: RemoteQueryHandlers
+  readonly #memory: Reservation
+  /** The records that wait for the scheduler, in order. The call is paused meanwhile, so there is rarely more than one. */
+  readonly #backlog: Buffer[] = []
+  readonly #receiveBacklog: () => void
+  #isPaused = false
   #isClosed = false
+  /** The remaining steps of the cleanup, once the link has closed. */
+  #cleanup: Generator<void> | undefined
 
   constructor(
     readonly context: string,
     readonly node: string,
     private readonly deps: OutboundLinkDeps
   ) {
-    const { options, calls, commands, queries } = deps
+    const { options, calls, commands, queries, scheduler } = deps
+    this.#memory = commands.context(context).shared.memory.reserve({ context, caller: '<remote handlers>', client: node })
+    this.#receiveBacklog = scheduler.job(context, () => this.#receiveNext())
     this.#call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
-    this.#output = new LinkRecordWriter(this.#call, options.unsentBytesMax)
+    this.#output = new LinkRecordWriter(this.#call)
     const link = {
       node,
       output: this.#output,
       waitingMax: options.waitingMax,
+      memory: this.#memory,
       close: (reason: string) => this.close(reason)
     }
     this.#commands = new RemoteCommandHandlers(commands.context(context), link)
@@ -62,11 +80,15 @@ export class OutboundLink implements NodeCallListener {
 
   onMessage(message: Buffer): void {
     if (this.#isClosed) return
-    try {
-      this.#receive(decodeRecord(message))
-    } catch (error) {
-      this.close(`${this.node} sent an invalid record: ${reasonOf(error)}`)
+    if (this.#backlog.length === 0 && !ROUTING_KINDS.has(message[0]!)) {
+      this.#process(message)
+      return
     }
+    this.#backlog.push(message)
+    this.#receiveBacklog()
+    if (this.#backlog.length === 0 || this.#isPaused) return
+    this.#isPaused = true
+    this.#call.pause()
   }
 
   onEnd(): void {
@@ -83,11 +105,35 @@ export class OutboundLink implements NodeCallListener {
     this.#queries.resume()
   }
 
-  /** Closes the link and fails the messages in flight. Idempotent. */
+  /** Closes the link and fails the messages in flight, which takes several ticks if the node has many handlers. Idempotent. */
   close(reason: string): void {
     if (this.#isClosed) return
     this.#call.cancel()
     this.#closed(reason)
+  }
+
+  /** Like `close`, but completes before it returns. */
+  closeNow(reason: string): void {
+    this.close(reason)
+    while (this.#cleanup?.next().done === false);
+  }
+
+  #receiveNext(): boolean {
+    const message = this.#backlog.shift()
+    if (message !== undefined) this.#process(message)
+    else if (this.#isPaused) {
+      this.#isPaused = false
+      this.#call.resume()
+    } else return false
+    return true
+  }
+
+  #process(message: Buffer): void {
+    try {
+      this.#receive(decodeRecord(message))
+    } catch (error) {
+      this.close(`${this.node} sent an invalid record: ${reasonOf(error)}`)
+    }
   }
 
   #receive(record: LinkRecord): void {
@@ -129,9 +175,18 @@ export class OutboundLink implements NodeCallListener {
   #closed(reason: string): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    const broken = `the connection to ${this.node} is broken: ${reason}`
-    this.#commands.close(broken)
-    this.#queries.close(broken)
+    this.#backlog.length = 0
+    // Messages may be routed to the remaining handlers until the cleanup reaches them. They stay in the queues, and are rerouted.
+    this.#commands.queue.hold(true)
+    this.#queries.queue.hold(true)
+    this.#cleanup = this.#cleanUp(`the connection to ${this.node} is broken: ${reason}`)
+    this.deps.scheduler.forEach(this.context, this.#cleanup)
+  }
+
+  *#cleanUp(reason: string): Generator<void> {
+    yield* this.#commands.close(reason)
+    yield* this.#queries.close(reason)
+    this.#memory.close()
     this.deps.closed(this)
   }
 }

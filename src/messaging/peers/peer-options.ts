@@ -8,7 +8,7 @@ export interface PeerOptions {
   readonly queryPermits: PermitGrantOptions
   /** Maximum number of messages queued for one link. Commands and queries are counted separately; see `PermitQueue`. */
   readonly waitingMax: number
-  /** Subscription queries are terminated when their link has this many unsent bytes. */
+  /** The unsent bytes at which a connection between nodes counts as congested; see `LinkRecordWriter`. */
   readonly unsentBytesMax: number
   /** Delay before this node first polls the other nodes for their client counts. */
   readonly loadDelayMs: number

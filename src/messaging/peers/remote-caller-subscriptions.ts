@@ -3,6 +3,9 @@ import type { ErrorCode } from '../../wire/index.js'
 import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { HandlerObserver } from '../handlers/per-context-router.js'
 import type { QueryHandler } from '../query/query-handler.js'
+import type { QueryContextRouter } from '../query/query-context-router.js'
+import { addToIndex, removeFromIndex } from '../set-index.js'
+import { SharedAnnouncements } from '../subscription/shared-announcements.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
 import { type FailureJson, RECORD_KINDS } from './link-records.js'
 import type { StreamAdvertiser } from './stream-advertiser.js'
@@ -11,11 +14,16 @@ import type { StreamAdvertiser } from './stream-advertiser.js'
 export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, HandlerObserver {
   /** The handlers to which each subscription query has been announced, by subscription id. */
   readonly #announced = new Map<string, Set<QueryHandler>>()
+  readonly #idsByHandler = new Map<QueryHandler, Set<string>>()
+  readonly #announcements = new SharedAnnouncements()
+  private readonly subscriptions: Subscriptions
 
   constructor(
-    private readonly subscriptions: Subscriptions,
+    private readonly context: QueryContextRouter,
     private readonly streams: StreamAdvertiser
-  ) {}
+  ) {
+    this.subscriptions = context.subscriptions
+  }
 
   /** Forwards a request from the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
   forward(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
@@ -32,15 +40,19 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
       this.abort(id, failure)
       return
     }
+    const isAnnounced = this.#announced.get(id)?.has(handler) === true
+    if (request?.$case === 'subscribe' && !isAnnounced) {
+      this.#track(id, handler)
+      const shared = this.#announcements.share(id, message)
+      handler.feed.subscribe(id, shared.message, shared)
+      return
+    }
     // The message may wait in the feed, where it must not retain the receive buffer that it is a slice of.
     const copy = Buffer.from(message)
-    if (request?.$case === 'subscribe') {
-      this.#track(id, handler)
-      handler.feed.subscribe(id, copy)
-    } else if (request?.$case === 'unsubscribe') {
-      handler.feed.unsubscribe(id, copy)
+    if (request?.$case === 'unsubscribe' && isAnnounced) {
       this.#untrack(id, handler)
-    } else handler.feed.request(id, copy)
+      handler.feed.unsubscribe(id, copy)
+    } else handler.feed.send(id, copy)
   }
 
   /**
@@ -65,16 +77,21 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   }
 
   closed(handler: QueryHandler): void {
-    for (const id of [...this.#announced.keys()]) this.#untrack(id, handler)
+    const ids = this.#idsByHandler.get(handler)
+    this.#idsByHandler.delete(handler)
+    if (ids !== undefined) this.context.shared.scheduler.forEach(this.context.name, ids, id => this.#untrack(id, handler))
   }
 
   close(): void {
-    for (const id of [...this.#announced.keys()]) this.#end(id)
+    this.subscriptions.closeRemote(this.#announced)
+    this.#announced.clear()
+    this.#idsByHandler.clear()
   }
 
   #track(id: string, handler: QueryHandler): void {
     this.subscriptions.addRemoteCaller(id, this)
-    this.#announced.set(id, (this.#announced.get(id) ?? new Set<QueryHandler>()).add(handler))
+    addToIndex(this.#announced, id, handler)
+    addToIndex(this.#idsByHandler, handler, id)
   }
 
   #reportEnded(id: string, code: ErrorCode, message: string): void {
@@ -82,6 +99,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   }
 
   #untrack(id: string, handler: QueryHandler): void {
+    removeFromIndex(this.#idsByHandler, handler, id)
     const announced = this.#announced.get(id)
     if (announced?.delete(handler) !== true || announced.size > 0) return
     this.#announced.delete(id)
@@ -89,9 +107,10 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   }
 
   #end(id: string): void {
-    for (const handler of [...(this.#announced.get(id) ?? [])]) {
-      handler.feed.unsubscribe(id)
-      this.#untrack(id, handler)
-    }
+    const handlers = this.#announced.get(id)
+    if (handlers === undefined) return
+    this.#announced.delete(id)
+    for (const handler of handlers) removeFromIndex(this.#idsByHandler, handler, id)
+    this.subscriptions.closeRemote([[id, handlers]])
   }
 }

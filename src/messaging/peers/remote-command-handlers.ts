@@ -44,9 +44,9 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
     return true
   }
 
-  /** Handles the loss of the link: reroutes the queued commands and fails those that were sent. */
-  close(reason: string): void {
-    this.detachAll()
+  /** Handles the loss of the link, in steps: reroutes the queued commands and fails those that were sent. */
+  *close(reason: string): Iterable<void> {
+    yield* this.detachAll()
     this.context.closeQueue(this.queue, reason)
   }
 

@@ -1,5 +1,6 @@
+import type { Reservation } from '../../kernel/index.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
-import { Handler, type HandlerOwner, type RegistrationRequest } from '../handlers/handler.js'
+import { Handler, type HandlerOwner, type RegistrationRequest, registrationBytes } from '../handlers/handler.js'
 import type { PerContextRouter } from '../handlers/per-context-router.js'
 import type { LinkRecordWriter } from './link-record-writer.js'
 import {
@@ -16,6 +17,11 @@ export interface RemoteLink {
   readonly output: LinkRecordWriter
   /** Maximum number of messages queued for the node. Commands and queries are counted separately; see `PermitQueue`. */
   readonly waitingMax: number
+  /**
+   * The memory of the node's handlers and their registrations. They are never refused, because all nodes must select from the same handlers.
+   * Their own node has admitted them, and it counts the handlers of all other nodes too.
+   */
+  readonly memory: Reservation
   close(reason: string): void
 }
 
@@ -45,25 +51,34 @@ export class RemoteHandler<Item> extends Handler {
     this.componentName = componentName
     this.tags = new Map(Object.entries(tags))
   }
+
+  /** The memory of the handler, without its registrations. */
+  get bytes(): number {
+    return registrationBytes([this.clientId, this.streamId, this.componentName], this.tags)
+  }
+
+  protected countEntry(texts: readonly string[], change: 1 | -1): void {
+    this.set.link.memory.charge(change * registrationBytes(texts))
+  }
 }
 
 /** Mirrors the command handlers or the query handlers that another node reports for one context. */
 export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
   abstract readonly context: PerContextRouter
+  abstract readonly link: RemoteLink
   /** The handlers by their number on the link. */
   protected readonly handlers = new Map<number, H>()
 
   /** Adds a new handler, or updates the tags of an existing handler. */
   describe(number: number, description: HandlerJson): void {
-    const { clients } = this.context.shared
     const existing = this.handlers.get(number)
     const handler = this.createHandler(number, description)
-    clients.countTags(handler, 1)
+    this.#count(handler, 1)
     if (existing === undefined) {
       this.handlers.set(number, handler)
       this.context.remote.add(handler)
     } else {
-      clients.countTags(existing, -1)
+      this.#count(existing, -1)
       existing.tags = handler.tags
     }
   }
@@ -83,17 +98,21 @@ export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
   /** Removes a handler from its context. Idempotent. */
   protected detach(handler: H): void {
     handler.unsubscribeAll()
-    if (this.context.remote.delete(handler)) this.context.shared.clients.countTags(handler, -1)
+    handler.releaseAccount()
+    if (this.context.remote.delete(handler)) this.#count(handler, -1)
   }
 
-  /** Removes and returns all handlers after the link has closed. Their clients are expected to register again, on any node. */
-  protected detachAll(): H[] {
-    const handlers = [...this.handlers.values()]
-    this.handlers.clear()
-    for (const handler of handlers) {
+  /** Removes all handlers in steps, after the link has closed. Their clients are expected to register again, on any node. */
+  protected *detachAll(): Iterable<void> {
+    for (const handler of this.handlers.values()) {
       handler.isMoving = true
-      this.detach(handler)
+      yield* handler.unsubscribeInSteps()
+      yield this.detach(handler)
     }
-    return handlers
+  }
+
+  #count(handler: H, change: 1 | -1): void {
+    this.context.shared.clients.countTags(handler, change)
+    this.link.memory.charge(change * handler.bytes)
   }
 }

@@ -41,15 +41,15 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.queue.resume()
   }
 
-  /** Handles the loss of the link: reroutes the queued queries and fails those that were sent. */
-  close(reason: string): void {
-    const handlers = this.detachAll()
+  /** Handles the loss of the link, in steps: reroutes the queued queries and fails those that were sent. */
+  *close(reason: string): Iterable<void> {
+    yield* this.detachAll()
     for (const instruction of this.queue.drain()) {
-      if (instruction instanceof QueryTarget) instruction.returned()
+      if (instruction instanceof QueryTarget) yield instruction.returned()
     }
-    for (const handler of handlers) {
-      for (const task of [...handler.tasks]) task.handlerLost(reason)
-      if (!handler.isClosed) this.#closeHandler(handler, reason)
+    for (const handler of this.handlers.values()) {
+      for (const task of [...handler.tasks]) yield task.handlerLost(reason)
+      if (!handler.isClosed) yield this.#closeHandler(handler, reason)
     }
   }
 
@@ -116,20 +116,16 @@ class RemoteQueryHandler extends RemoteHandler<QueuedInstruction> implements Que
 
   constructor(number: number, description: HandlerJson, set: RemoteQueryHandlers) {
     super(number, description, set)
-    const {
-      link,
-      queue,
-      context: { shared }
-    } = set
+    const { link, queue, context } = set
     this.feed = new SubscriptionFeed(
-      shared.clock,
+      this,
+      context,
       {
         hasBackpressure: () => link.output.hasBackpressure,
         write: message => link.output.send(RECORD_KINDS.query, number, message),
         backlogChanged: hasBacklog => queue.hold(hasBacklog),
-        overflowed: () => link.close(`${link.node} is not reading its messages`)
-      },
-      link.output.unsentBytesMax
+        overflowed: reason => link.close(`${link.node} is not reading its messages. ${reason}`)
+      }
     )
   }
 }

@@ -1,9 +1,11 @@
 import type { Clock } from '../../kernel/index.js'
 import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
+import { overloadError } from '../../wire/index.js'
 import type { ClientDescription, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { ChargeMemory, ProcessorReports } from '../processor/processor-reports.js'
+import { registrationBytes } from '../handlers/handler.js'
+import type { ProcessorReports } from '../processor/processor-reports.js'
 import type { InstructionTracker } from './instruction-tracker.js'
 import type { TopologyPublisher } from './topology-publisher.js'
 
@@ -26,7 +28,7 @@ export class ClientSession {
     readonly context: string,
     private readonly out: OutboundStream,
     private readonly deps: ClientSessionDeps,
-    private readonly onClosed: () => void
+    private readonly owner: { registered(): void; closed(): void }
   ) {}
 
   /** The registered client, or undefined before registration. */
@@ -47,20 +49,30 @@ export class ClientSession {
     return this.#lastHeartbeatMs
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   /** Whether the transport has signalled backpressure and not drained since. */
   get hasBackpressure(): boolean {
     return this.#hasBackpressure
   }
 
-  /** Registers the client. Repeated registrations are ignored. */
+  /** Registers the client. Repeated registrations are ignored. Throws AXONIQ-1900 at a limit. */
   register(description: ClientDescription): void {
     if (this.#isClosed || this.#client !== undefined) return
+    const { clientId, componentName, version, tags } = description
+    const { memory } = this.out
+    const bytes = registrationBytes([clientId, componentName, version], tags)
+    if (!memory.fits(bytes)) throw overloadError(memory, bytes)
     this.#client = this.deps.clients.connect(this.context, description)
+    memory.charge(bytes)
+    this.owner.registered()
   }
 
   /** Stores a report; see `ProcessorReports.put`. */
-  processorInfo(info: EventProcessorInfo, charge: ChargeMemory = () => {}): void {
-    if (this.#client !== undefined && !this.#isClosed) this.deps.processors.put(this.#client, info, charge)
+  processorInfo(info: EventProcessorInfo): void {
+    if (this.#client !== undefined && !this.#isClosed) this.deps.processors.put(this.#client, info, this.out.memory)
   }
 
   heartbeat(): void {
@@ -102,7 +114,7 @@ export class ClientSession {
     if (this.#isClosed) return
     this.#isClosed = true
     this.deps.topology.unsubscribe(this)
-    this.onClosed()
+    this.owner.closed()
     if (this.#client === undefined) return
     this.deps.processors.drop(this.#client)
     this.deps.clients.disconnect(this.#client, reason)

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../kernel/index.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { ClientSession } from './client-session.js'
 import { supportsHeartbeats } from './client-version.js'
 import { encodeInstruction } from './instruction-tracker.js'
@@ -14,15 +15,18 @@ export interface HeartbeatOptions {
 }
 
 const BEAT = encodeInstruction({ $case: 'heartbeat', value: {} })
+/** Heartbeats have their own lane in the scheduler, so that they never wait behind the backlog of a context. */
+const LANE = '<heartbeats>'
 
 /** Sends heartbeats to the clients that support them, and detects clients that have stopped responding. Does nothing unless enabled. */
 export class HeartbeatMonitor {
   #timers: Timer[] = []
   #checkedAtMs: number | undefined
+  #isSending = false
 
   constructor(
     private readonly options: HeartbeatOptions,
-    private readonly clock: Clock,
+    private readonly deps: { readonly clock: Clock; readonly scheduler: FairScheduler },
     private readonly sessions: () => Iterable<ClientSession>,
     private readonly onTimeout: (session: ClientSession) => void
   ) {
@@ -37,29 +41,39 @@ export class HeartbeatMonitor {
   }
 
   #start(initialDelayMs: number, intervalMs: number, task: () => void): void {
-    const first = this.clock.after(initialDelayMs, () => {
-      this.#timers.push(this.clock.every(intervalMs, task))
+    const first = this.deps.clock.after(initialDelayMs, () => {
+      this.#timers.push(this.deps.clock.every(intervalMs, task))
       task()
     })
     this.#timers.push(first)
   }
 
   #send(): void {
+    if (this.#isSending) return
+    this.#isSending = true
+    this.deps.scheduler.forEach(LANE, this.#sendInSteps())
+  }
+
+  *#sendInSteps(): Iterable<void> {
     for (const session of this.sessions()) {
       if (!session.hasBackpressure && supportsHeartbeats(session.version)) session.write(BEAT)
+      yield
     }
+    this.#isSending = false
   }
 
   /** Detects timed-out clients. Skips the check if the timer fired late: this process was stalled, so heartbeats may still be unread. */
   #check(): void {
-    const nowMs = this.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     const isLate =
       this.#checkedAtMs !== undefined && nowMs - this.#checkedAtMs > 2 * this.options.checkIntervalMs
     this.#checkedAtMs = nowMs
     if (isLate) return
     const cutoffMs = nowMs - this.options.timeoutMs
-    for (const session of [...this.sessions()]) {
-      if (session.lastHeartbeatMs !== undefined && session.lastHeartbeatMs < cutoffMs) this.onTimeout(session)
-    }
+    const isSilent = ({ isClosed, lastHeartbeatMs = cutoffMs }: ClientSession) =>
+      !isClosed && lastHeartbeatMs < cutoffMs
+    this.deps.scheduler.forEach('<timeouts>', [...this.sessions()].filter(isSilent), session => {
+      if (isSilent(session)) this.onTimeout(session)
+    })
   }
 }

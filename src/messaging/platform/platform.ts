@@ -1,7 +1,9 @@
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { ContextCloseReason } from '../context-close-reason.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import { addToIndex, removeFromIndex } from '../set-index.js'
 import { nodeStoppingError, type ShutdownGate } from '../shutdown-gate.js'
 import { ClientSession, type ClientSessionDeps } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
@@ -16,6 +18,7 @@ export interface PlatformListener {
 
 export interface PlatformDeps extends ClientSessionDeps {
   readonly admission: ShutdownGate
+  readonly scheduler: FairScheduler
   /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }
@@ -25,6 +28,8 @@ const RECONNECT = encodeInstruction({ $case: 'requestReconnect', value: {} })
 /** Manages the platform streams of all local clients, and sends instructions to them. */
 export class Platform {
   readonly #sessions = new Set<ClientSession>()
+  /** The registered sessions, in all contexts. */
+  readonly #byClientId = new Map<string, Set<ClientSession>>()
   readonly #heartbeats: HeartbeatMonitor
   readonly #listeners = new Set<PlatformListener>()
 
@@ -34,7 +39,7 @@ export class Platform {
   ) {
     this.#heartbeats = new HeartbeatMonitor(
       heartbeat,
-      deps.clock,
+      deps,
       () => this.#sessions,
       session => this.#heartbeatTimedOut(session)
     )
@@ -46,9 +51,13 @@ export class Platform {
 
   openStream(context: string, out: OutboundStream): ClientSession {
     this.deps.admission.checkClient(context)
-    const session: ClientSession = new ClientSession(context, out, this.deps, () =>
-      this.#sessions.delete(session)
-    )
+    const session: ClientSession = new ClientSession(context, out, this.deps, {
+      registered: () => addToIndex(this.#byClientId, session.clientId, session),
+      closed: () => {
+        this.#sessions.delete(session)
+        removeFromIndex(this.#byClientId, session.clientId, session)
+      }
+    })
     this.#sessions.add(session)
     return session
   }
@@ -69,8 +78,8 @@ export class Platform {
   /** Asks a client to reconnect, in one context or in all contexts. Returns false if the client is not connected to this node. */
   requestReconnect(clientId: string, reason: string, context?: string): boolean {
     let isConnected = false
-    for (const session of this.#sessions) {
-      if (session.client?.clientId !== clientId || (context ?? session.context) !== session.context) continue
+    for (const session of this.#byClientId.get(clientId) ?? []) {
+      if (session.client === undefined || (context ?? session.context) !== session.context) continue
       isConnected = true
       this.deps.clients.markMoving(clientId)
       session.write(RECONNECT)

@@ -1,4 +1,4 @@
-import type { Clock } from '../../kernel/index.js'
+import { type Clock, TickBudget } from '../../kernel/index.js'
 import { UpdateType } from '../../wire/generated/control.js'
 import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { HandlerDirectory, HandlerRegistration, RegistrationListener } from '../handlers/handler.js'
@@ -46,12 +46,14 @@ export class TopologyPublisher implements RegistrationListener {
   readonly #directories: HandlerDirectory[] = []
   readonly #audiences = new Map<string, Audience>()
   readonly #subscriptions = new Map<TopologySubscriber, Subscription>()
-  #changesInTick = 0
+  readonly #changes: TickBudget
 
   constructor(
-    private readonly clock: Pick<Clock, 'defer'>,
+    clock: Pick<Clock, 'defer'>,
     private readonly scheduler: FairScheduler
-  ) {}
+  ) {
+    this.#changes = new TickBudget(CHANGES_PER_TICK_MAX, clock)
+  }
 
   addDirectory(directory: HandlerDirectory): void {
     this.#directories.push(directory)
@@ -105,23 +107,19 @@ export class TopologyPublisher implements RegistrationListener {
     audience.version++
     let message: Buffer | undefined
     for (const subscription of audience.live) {
-      if (this.#changesInTick++ === 0) this.clock.defer(() => this.#startTick())
-      if (this.#changesInTick > CHANGES_PER_TICK_MAX) {
+      if (this.#changes.isExhausted) {
         audience.live.delete(subscription)
         subscription.version = OUTDATED
         this.#catchUpLater(subscription)
         continue
       }
+      this.#changes.spend(1)
       message ??= change(registration, type)
       if (subscription.subscriber.write(message)) continue
       audience.live.delete(subscription)
       subscription.version = audience.version
       subscription.hasBackpressure = true
     }
-  }
-
-  #startTick(): void {
-    this.#changesInTick = 0
   }
 
   /** Sends the next part of a full list. The subscriber becomes live once it has received a list during which nothing changed. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../../kernel/index.js'
+import type { Clock, Reservation } from '../../kernel/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
-import { ServerError } from '../../wire/index.js'
+import { overloadError, ServerError } from '../../wire/index.js'
 import { checkName, truncate } from '../client-text.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import { type EntryQuota, entriesOf } from '../clients/entry-quota.js'
@@ -11,7 +11,7 @@ interface StoredReport {
   /** What the report counts as in the `EntryQuota`. */
   readonly entries: number
   readonly bytes: number
-  readonly charge: ChargeMemory
+  readonly memory: Reservation
 }
 
 /** A client's latest report about one of its event processors. */
@@ -19,9 +19,6 @@ export interface ProcessorReport {
   readonly client: ConnectedClient
   readonly info: EventProcessorInfo
 }
-
-/** Charges memory to the client's call, or releases it if `bytes` is negative. */
-export type ChargeMemory = (bytes: number) => void
 
 const PROCESSORS_PER_CLIENT_MAX = 1000
 const ERROR_CHARACTERS_MAX = 1000
@@ -44,10 +41,10 @@ export class ProcessorReports {
   ) {}
 
   /** Stores a report, with its error texts truncated. Throws AXONIQ-2001 for a name that is too long, and AXONIQ-1900 at a limit. */
-  put(client: ConnectedClient, received: EventProcessorInfo, charge: ChargeMemory): void {
+  put(client: ConnectedClient, received: EventProcessorInfo, memory: Reservation): void {
     const reports = this.#byClient.get(client) ?? new Map<string, StoredReport>()
     this.#byClient.set(client, reports)
-    const report = { ...prepare(client, received), receivedAtMs: this.clock.monotonicMs(), charge }
+    const report = { ...prepare(client, received), receivedAtMs: this.clock.monotonicMs(), memory }
     const name = received.processorName
     if (!reports.has(name)) this.#removeExpired(client, reports)
     const previous = reports.get(name)
@@ -55,12 +52,14 @@ export class ProcessorReports {
       const message = `Cannot track ${name}: ${client.clientId} has reached the limit of ${PROCESSORS_PER_CLIENT_MAX} event processors. Distribute them over several applications.`
       throw new ServerError('AXONIQ-1900', message)
     }
+    const moreBytes = report.bytes - (previous?.bytes ?? 0)
+    if (moreBytes > 0 && !memory.fits(moreBytes)) throw overloadError(memory, moreBytes)
     this.quota.change(
       client.context,
       'event processors and segments',
       report.entries - (previous?.entries ?? 0)
     )
-    charge(report.bytes - (previous?.bytes ?? 0))
+    memory.charge(moreBytes)
     reports.set(name, report)
   }
 
@@ -86,9 +85,9 @@ export class ProcessorReports {
     }
   }
 
-  #release({ context }: ConnectedClient, { entries, bytes, charge }: StoredReport): void {
+  #release({ context }: ConnectedClient, { entries, bytes, memory }: StoredReport): void {
     this.quota.change(context, 'event processors and segments', -entries)
-    charge(-bytes)
+    memory.release(bytes)
   }
 }
 

@@ -59,7 +59,7 @@ export class QueryContextRouter
   }
 
   protected createStream(out: OutboundStream): QueryHandlerStream {
-    return new QueryHandlerStream(this, out, this.shared.options, this.shared.clock)
+    return new QueryHandlerStream(this, out, this.shared.options.waitingMax)
   }
 
   /** Adds a handler to the routing table, and sends it the active subscription queries that have the registered query name. */

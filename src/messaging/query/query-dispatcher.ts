@@ -46,8 +46,8 @@ export class QueryDispatcher implements QueryOwner {
       this.#reject(head, caller, failure)
       return undefined
     }
-    const { unsentBytesMax, waitMs } = this.shared.options
-    const output = new BoundedOutput(caller, unsentBytesMax)
+    const { waitMs } = this.shared.options
+    const output = new BoundedOutput(caller)
     // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the query's lifetime.
     const query = new LocalCallerQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
     this.#add(query)

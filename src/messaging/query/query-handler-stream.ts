@@ -1,4 +1,3 @@
-import type { Clock } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { peekName } from '../client-text.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
@@ -12,7 +11,6 @@ import {
 } from '../handlers/handler-stream.js'
 import { SubscriptionFeed } from '../subscription/subscription-feed.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
-import type { QueryOptions } from './query-router-state.js'
 
 /** Field number of `SubscriptionQueryResponse.subscription_identifier` in query.proto. */
 const SUBSCRIPTION_IDENTIFIER_FIELD = 2
@@ -41,25 +39,24 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
   constructor(
     protected readonly owner: QueryStreamOwner,
     out: OutboundStream,
-    { waitingMax, unsentBytesMax }: QueryOptions,
-    clock: Clock
+    waitingMax: number
   ) {
     super(out)
-    this.#output = new BoundedOutput(out, unsentBytesMax)
+    this.#output = new BoundedOutput(out)
     this.queue = new PermitQueue<QueuedInstruction>({
       waitingMax,
       isObsolete: instruction => instruction.isObsolete(),
       send: instruction => this.#deliver(instruction)
     })
     this.feed = new SubscriptionFeed(
-      clock,
+      this,
+      owner,
       {
         hasBackpressure: () => this.#output.hasBackpressure,
         write: message => this.#output.write(message),
         backlogChanged: hasBacklog => this.queue.hold(hasBacklog),
-        overflowed: () => this.#terminateStalled()
-      },
-      unsentBytesMax
+        overflowed: reason => this.#terminateStalled(reason)
+      }
     )
   }
 
@@ -114,8 +111,8 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     return isWritable
   }
 
-  #terminateStalled(): void {
-    const message = `Handler ${this.clientId} is not reading its messages, so the server closed its stream. Reconnect the client.`
+  #terminateStalled(reason: string): void {
+    const message = `Handler ${this.clientId} is not reading its messages, so the server closed its stream. Reconnect the client. ${reason}`
     this.terminate('the handler stopped reading', new ServerError('AXONIQ-1900', message))
   }
 }

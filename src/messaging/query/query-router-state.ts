@@ -10,8 +10,6 @@ const EJECTION_LOG_MS = 10_000
 export interface QueryOptions extends RouterOptions {
   /** How long a query may wait in a handler's queue if its request sets no timeout. */
   readonly waitMs: number
-  /** The server terminates a stream that has this many unsent bytes. */
-  readonly unsentBytesMax: number
   /** Maximum number of subscription queries in progress in one context on this node. */
   readonly subscriptionsMax: number
   readonly selector: 'round-robin' | 'metrics'

@@ -83,12 +83,13 @@ export class SubscriptionCall implements Subscriber {
     if (this.#isEnded) return false
     if (this.#permits === 0) {
       this.#terminateSlowSubscriber(
+        'AXONIQ-0001',
         'it has run out of permits. Grant more permits, or consume updates faster.'
       )
       return false
     }
     if (this.output.isFull) {
-      this.#terminateSlowSubscriber('it is not reading its responses.')
+      this.#terminateSlowSubscriber('AXONIQ-1900', `it is not reading its responses. ${this.memory.refuse(0)}`)
       return false
     }
     this.#permits--
@@ -175,11 +176,11 @@ export class SubscriptionCall implements Subscriber {
     if (permits > 0) this.#permits = Math.min(this.#permits + permits, Number.MAX_SAFE_INTEGER)
   }
 
-  #terminateSlowSubscriber(reason: string): void {
+  #terminateSlowSubscriber(code: ErrorCode, reason: string): void {
     const query = this.#subscription?.query ?? ''
     const message = `Subscription query ${query} was cancelled, because the subscriber is too slow: ${reason}`
-    this.host.failed(query, { code: 'AXONIQ-0001', message })
-    this.terminate(new ServerError('AXONIQ-0001', message, { status: GrpcStatus.CANCELLED }))
+    this.host.failed(query, { code, message })
+    this.terminate(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
   }
 
   /** Unsubscribes and marks the call as ended. Returns false if it had already ended. */

@@ -1,120 +1,151 @@
-import type { Clock } from '../../kernel/index.js'
-import { BurstWriter } from '../flow/burst-writer.js'
+import type { Reservation } from '../../kernel/index.js'
+import { isTooFarBehind } from '../flow/bounded-output.js'
+import type { FairScheduler } from '../flow/fair-scheduler.js'
 import { encodeUnsubscribeById } from './handler-messages.js'
+import type { SharedAnnouncement } from './shared-announcements.js'
 
 /** Memory of a queued message, beyond its content. */
-const ENTRY_BYTES = 128
+const ENTRY_BYTES = 256
+/** Memory of the index entries that link a handler to one subscription query. */
+const LINK_BYTES = 96
 
 export interface FeedOutput {
   hasBackpressure(): boolean
   write(message: Buffer): void
   /** Called when a backlog has formed or been sent. Queries must wait behind it, or an initial result could overtake its announcement. */
   backlogChanged(hasBacklog: boolean): void
-  /** Called when the backlog has reached its limit, because the receiver is not reading. */
-  overflowed(): void
+  /** Called when the feed has used up its share of memory. The owner must close it. `reason` names the limit. */
+  overflowed(reason: string): void
 }
+
+/** The router of the handler's context. */
+export interface FeedOwner {
+  readonly name: string
+  readonly shared: { readonly scheduler: FairScheduler }
+  reserve(queueName: string): Reservation
+}
+
+/** Yields the announcements of existing subscription queries, and undefined for each one that the handler already knows. */
+export type Replay = Iterator<Buffer | undefined, void>
 
 interface Entry {
   readonly id: string
-  readonly isAnnouncement: boolean
-  /** Undefined once the entry has been withdrawn. */
-  message: Buffer | undefined
   readonly bytes: number
-  next: Entry | undefined
+  /** Undefined for a replay, and once the entry has been withdrawn. */
+  message: Buffer | undefined
+  readonly isAnnouncement?: true
+  shared?: SharedAnnouncement | undefined
+  readonly replay?: Replay
+  next?: Entry
 }
 
 /**
  * Sends the messages about subscription queries to one handler, in order and with backpressure. If a subscription query ends before its
- * announcement was sent, the handler never hears of it.
+ * announcement was sent, the handler never hears of it. The backlog is charged to the handler.
  */
 export class SubscriptionFeed {
   #head: Entry | undefined
   #tail: Entry | undefined
-  /** The queued entries of each subscription query that the handler does not know yet. */
+  /** The queued entries of each subscription query that the handler does not know yet. The first is the announcement. */
   readonly #unannounced = new Map<string, Entry[]>()
-  #bytes = 0
+  #reservation: Reservation | undefined
+  /** Number of subscription queries that the handler knows, or is about to. */
+  #links = 0
   #isClosed = false
   #hasBacklog = false
-  #isBatching = false
-  readonly #writer: BurstWriter
+  readonly #sendBacklog: () => void
 
-  /** `bytesMax` limits the memory that only the backlog retains. */
   constructor(
-    clock: Pick<Clock, 'defer'>,
-    private readonly out: FeedOutput,
-    private readonly bytesMax: number
+    private readonly handler: { readonly streamId: string },
+    private readonly owner: FeedOwner,
+    private readonly out: FeedOutput
   ) {
-    this.#writer = new BurstWriter(clock, {
-      hasBackpressure: () => out.hasBackpressure(),
-      writeNext: () => this.#writeNext()
-    })
+    this.#sendBacklog = owner.shared.scheduler.job(owner.name, () => this.#writeNext())
   }
 
-  /** Announces a subscription query. The message is not counted, because the subscription query holds it anyway. */
-  subscribe(id: string, message: Buffer): void {
-    this.#add({ id, isAnnouncement: true, message, bytes: ENTRY_BYTES + id.length, next: undefined })
+  /** Announces a subscription query. The message of a local one is not charged, because the subscription query holds it anyway. */
+  subscribe(id: string, message: Buffer, shared?: SharedAnnouncement): void {
+    if (this.#isClosed) return
+    this.#countLink(1)
+    if (this.#isIdle) this.out.write(message)
+    else this.#enqueue({ id, bytes: ENTRY_BYTES + id.length, message, isAnnouncement: true, shared })
   }
 
-  /** Sends a request for the initial result. */
-  request(id: string, message: Buffer): void {
-    this.#add({ id, isAnnouncement: false, message, bytes: ENTRY_BYTES + message.length, next: undefined })
+  /** Announces many subscription queries. Each is taken from `replay` only when the handler can receive it. */
+  replay(replay: Replay): void {
+    if (!this.#isClosed) this.#enqueue({ id: '', bytes: ENTRY_BYTES, message: undefined, replay })
   }
 
-  /** Ends a subscription query. Behind a backlog, only its id is sent, so that a mass unsubscribe does not retain every request. */
+  /** Sends any other message, such as a request for the initial result. */
+  send(id: string, message: Buffer): void {
+    if (this.#isClosed) return
+    if (this.#isIdle) this.out.write(message)
+    else this.#enqueue({ id, bytes: ENTRY_BYTES + message.length, message })
+  }
+
+  /** Ends an announced subscription query. Behind a backlog, only its id is sent, so that a mass unsubscribe does not retain every request. */
   unsubscribe(id: string, message?: Buffer): void {
+    if (this.#isClosed) return
+    this.#countLink(-1)
     const unsent = this.#unannounced.get(id)
-    if (unsent === undefined) {
-      const isIdle = this.#head === undefined && !this.out.hasBackpressure()
-      this.request(id, isIdle && message !== undefined ? message : encodeUnsubscribeById(id))
-      return
-    }
     this.#unannounced.delete(id)
-    for (const entry of unsent) entry.message = undefined
-  }
-
-  /** Queues all messages that `add` passes to this feed before sending any, so that they are sent in slices. */
-  batch(add: () => void): void {
-    this.#isBatching = true
-    try {
-      add()
-    } finally {
-      this.#isBatching = false
-    }
-    this.#send()
+    if (unsent !== undefined) for (const entry of unsent) this.#dropMessage(entry)
+    else this.send(id, this.#isIdle && message !== undefined ? message : encodeUnsubscribeById(id))
   }
 
   /** Continues after the transport has drained. */
   resume(): void {
-    this.#writer.run()
+    if (this.#head !== undefined && !this.out.hasBackpressure()) this.#sendBacklog()
   }
 
   close(): void {
     this.#isClosed = true
     this.#head = undefined
     this.#tail = undefined
+    for (const [announcement] of this.#unannounced.values()) this.#dropMessage(announcement!)
     this.#unannounced.clear()
+    this.#reservation?.close()
     this.#setBacklog(false)
   }
 
-  #add(entry: Entry): void {
-    if (this.#isClosed) return
-    const mustWait = this.#head !== undefined || this.out.hasBackpressure()
-    if (mustWait && this.#bytes + entry.bytes > this.bytesMax) {
-      this.out.overflowed()
-      return
-    }
+  get #isIdle(): boolean {
+    return this.#head === undefined && !this.out.hasBackpressure()
+  }
+
+  /** Opened on first use, because a stream has no id until its client has identified itself. */
+  get #memory(): Reservation {
+    if (this.#reservation !== undefined) return this.#reservation
+    this.#reservation = this.owner.reserve(`${this.handler.streamId} (subscription queries)`)
+    this.#reservation.onEvict(reason => this.out.overflowed(reason))
+    return this.#reservation
+  }
+
+  #countLink(change: 1 | -1): void {
+    this.#links += change
+    this.#memory.charge(change * LINK_BYTES)
+  }
+
+  #enqueue(entry: Entry): void {
+    const memory = this.#memory
+    memory.charge(entry.bytes)
+    entry.shared?.hold(memory)
     if (entry.isAnnouncement) this.#unannounced.set(entry.id, [entry])
-    else this.#unannounced.get(entry.id)?.push(entry)
-    this.#bytes += entry.bytes
+    else if (entry.replay === undefined) this.#unannounced.get(entry.id)?.push(entry)
     if (this.#tail === undefined) this.#head = entry
     else this.#tail.next = entry
     this.#tail = entry
-    if (!this.#isBatching) this.#send()
+    if (this.out.hasBackpressure() && isTooFarBehind(memory, memory.amount - this.#links * LINK_BYTES)) {
+      this.out.overflowed(memory.refuse(0))
+      return
+    }
+    this.#setBacklog(true)
+    this.resume()
   }
 
-  #send(): void {
-    this.#writer.run()
-    this.#setBacklog(this.#head !== undefined)
+  #dropMessage(entry: Entry): void {
+    entry.message = undefined
+    entry.shared?.release(this.#memory)
+    entry.shared = undefined
   }
 
   #setBacklog(hasBacklog: boolean): void {
@@ -125,15 +156,26 @@ export class SubscriptionFeed {
 
   #writeNext(): boolean {
     const entry = this.#head
-    if (entry === undefined) return false
-    this.#head = entry.next
-    if (this.#head === undefined) this.#tail = undefined
-    this.#bytes -= entry.bytes
-    if (entry.message !== undefined) {
-      if (entry.isAnnouncement) this.#unannounced.delete(entry.id)
-      this.out.write(entry.message)
+    if (entry === undefined || this.out.hasBackpressure()) return false
+    const replayed = entry.replay?.next()
+    if (replayed === undefined || replayed.done) this.#shift(entry)
+    else if (replayed.value !== undefined) {
+      this.#countLink(1)
+      this.out.write(replayed.value)
+    }
+    return true
+  }
+
+  #shift(entry: Entry): void {
+    const { id, message, isAnnouncement, bytes, next } = entry
+    this.#head = next
+    if (next === undefined) this.#tail = undefined
+    this.#memory.release(bytes)
+    this.#dropMessage(entry)
+    if (message !== undefined) {
+      if (isAnnouncement) this.#unannounced.delete(id)
+      this.out.write(message)
     }
     if (this.#head === undefined) this.#setBacklog(false)
-    return true
   }
 }

@@ -39,8 +39,8 @@ export interface SubscriptionDescription {
 
 /** The state of one subscription query. It exists from the subscribe request until the subscriber goes away. */
 export class SubscriptionQuery {
-  /** The bytes that are charged to the subscriber. */
-  heldBytes = 0
+  /** Charged to the subscriber until the handlers have been told of the end, which may be after its call has ended. */
+  readonly memory: Reservation
   readonly id: string
   readonly query: string
   readonly subscriptionQuery: Buffer
@@ -64,22 +64,18 @@ export class SubscriptionQuery {
     this.query = description.query
     this.subscriptionQuery = description.subscriptionQuery
     this.subscriber = description.subscriber
+    this.memory = this.subscriber.memory.fork()
     for (const counted of counts) {
       counted.total++
       counted.active++
     }
   }
 
-  announce(handler: QueryHandler): void {
-    this.handlers.add(handler)
-    handler.feed.subscribe(this.id, this.subscribeMessage)
-  }
-
   requestInitialResult(handler: QueryHandler, message: Buffer, attempt: Attempt | undefined): void {
     this.#initialResultOwedBy.add(handler)
     this.#endAttempt(handler, 'abandoned')
     if (attempt !== undefined) this.#attempts = (this.#attempts ?? new Map()).set(handler, attempt)
-    handler.feed.request(this.id, message)
+    handler.feed.send(this.id, message)
   }
 
   deliver(handler: QueryHandler, kind: SubscriptionQueryResponseKind | undefined, response: Buffer): void {
@@ -104,6 +100,7 @@ export class SubscriptionQuery {
   }
 
   ended(): void {
+    this.#initialResultOwedBy.clear()
     for (const counted of this.counts) counted.active--
     for (const attempt of this.#attempts?.values() ?? []) attempt.end('abandoned')
   }

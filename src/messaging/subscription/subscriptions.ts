@@ -1,8 +1,8 @@
 import { retainableSlice } from '../../wire/http2/index.js'
 import {
-  admit,
   type ErrorCode,
   GrpcStatus,
+  overloadError,
   ServerError,
   scanRequestMetaData,
   scanSubscriptionQueryResponse
@@ -17,13 +17,16 @@ import { noHandlerFailure } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRouterState } from '../query/query-router-state.js'
 import type { QueryRoutes } from '../query/query-routes.js'
+import { addToIndex, removeFromIndex } from '../set-index.js'
 import {
   deliveredSize,
   encodeUnsubscribe,
+  encodeUnsubscribeById,
   extractQueryRequest,
   wrapSubscriptionRequest
 } from './handler-messages.js'
 import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
+import type { Replay } from './subscription-feed.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
 
@@ -48,13 +51,22 @@ export class Subscriptions implements SubscriptionHost {
   readonly #remoteCallers = new Map<string, RemoteSubscriptionCaller>()
   readonly #byQueryName = new Map<string, Set<SubscriptionQuery>>()
   readonly #byHandler = new Map<QueryHandler, Set<SubscriptionQuery>>()
+  /**
+   * The subscription queries that have ended, by id, each with the task that tells its handlers. One lost connection can end thousands, so
+   * a task may run in a later tick, but always before the id is used again.
+   */
+  readonly #ended = new Map<string, () => void>()
+  #endedIds: Iterator<string, undefined> | undefined
+  readonly #tellHandlers: () => void
 
   constructor(
     private readonly context: string,
     private readonly routes: QueryRoutes,
     private readonly shared: QueryRouterState,
     private readonly awaited: Pick<HandlerWaitQueue<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
-  ) {}
+  ) {
+    this.#tellHandlers = shared.scheduler.job(context, () => this.#tellNext())
+  }
 
   get size(): number {
     return this.#subscriptions.size
@@ -69,8 +81,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   openCall(out: OutboundStream, clientId: string): SubscriptionCall {
-    const output = new BoundedOutput(out, this.shared.options.unsentBytesMax)
-    const call = new SubscriptionCall(output, this, clientId)
+    const call = new SubscriptionCall(new BoundedOutput(out), this, clientId)
     this.#calls.add(call)
     return call
   }
@@ -99,26 +110,28 @@ export class Subscriptions implements SubscriptionHost {
     this.#subscriptions.delete(subscription.id)
     this.awaited.remove(subscription)
     removeFromIndex(this.#byQueryName, subscription.query, subscription)
-    subscription.subscriber.memory.release(subscription.heldBytes)
     subscription.ended()
-    const message = encodeUnsubscribe(subscription.subscriptionQuery)
-    for (const handler of [...subscription.handlers]) {
-      removeFromIndex(this.#byHandler, handler, subscription)
-      handler.feed.unsubscribe(subscription.id, message)
-    }
+    this.#ended.set(subscription.id, () => {
+      const message = encodeUnsubscribe(subscription.subscriptionQuery)
+      for (const handler of [...subscription.handlers]) {
+        removeFromIndex(this.#byHandler, handler, subscription)
+        handler.feed.unsubscribe(subscription.id, message)
+      }
+      subscription.memory.close()
+    })
+    this.#tellHandlers()
   }
 
   requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
     this.#checkSize(subscription.query, request)
     this.awaited.remove(subscription)
     if (this.#sendInitialResultRequest(subscription, request)) return
-    const { memory } = subscription.subscriber
+    const { memory } = subscription
     const moreBytes = Math.max(0, request.length - subscription.subscribeMessage.length)
     if (!memory.tryCharge(moreBytes)) {
       subscription.subscriber.initialResultFailed('AXONIQ-1900', memory.refuse(moreBytes))
       return
     }
-    subscription.heldBytes += moreBytes
     subscription.waitingRequest = retainableSlice(request)
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
@@ -141,8 +154,9 @@ export class Subscriptions implements SubscriptionHost {
       return
     }
     const remoteCaller = this.#remoteCallers.get(subscriptionIdentifier)
-    if (remoteCaller === undefined) handler.feed.unsubscribe(subscriptionIdentifier)
-    else remoteCaller.responded(handler, subscriptionIdentifier, response)
+    if (remoteCaller !== undefined) remoteCaller.responded(handler, subscriptionIdentifier, response)
+    else if (!this.#ended.has(subscriptionIdentifier))
+      handler.feed.send(subscriptionIdentifier, encodeUnsubscribeById(subscriptionIdentifier))
   }
 
   /** Returns whether a local or remote subscriber has a subscription query with this id. */
@@ -152,11 +166,23 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Registers a subscription query from another node. Its id must not be in use by any other subscriber. */
   addRemoteCaller(id: string, remoteCaller: RemoteSubscriptionCaller): void {
+    this.#tellNow(id)
     this.#remoteCallers.set(id, remoteCaller)
   }
 
   removeRemoteCaller(id: string): void {
     this.#remoteCallers.delete(id)
+  }
+
+  /** Ends subscription queries from another node, given as their ids with the handlers to which they were announced. */
+  closeRemote(announced: Iterable<readonly [string, ReadonlySet<QueryHandler>]>): void {
+    for (const [id, handlers] of announced) {
+      this.#remoteCallers.delete(id)
+      this.#ended.set(id, () => {
+        for (const { feed } of handlers) feed.unsubscribe(id)
+      })
+    }
+    this.#tellHandlers()
   }
 
   /** Terminates a subscription query of a local subscriber. */
@@ -185,10 +211,7 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Announces to a new handler all active subscription queries with the name `query`. */
   replay(handler: QueryHandler, query: string): void {
-    handler.feed.batch(() => {
-      for (const subscription of [...(this.#byQueryName.get(query) ?? [])])
-        this.#announce(subscription, handler)
-    })
+    if (this.#byQueryName.has(query)) handler.feed.replay(this.#replay(handler, query))
   }
 
   /**
@@ -198,15 +221,21 @@ export class Subscriptions implements SubscriptionHost {
   handlerClosed(handler: QueryHandler, reason: string): void {
     const subscriptions = this.#byHandler.get(handler)
     this.#byHandler.delete(handler)
-    for (const subscription of [...(subscriptions ?? [])]) subscription.handlerClosed(handler, reason)
+    if (subscriptions === undefined) return
+    this.shared.scheduler.forEach(this.context, subscriptions, subscription =>
+      subscription.handlerClosed(handler, reason)
+    )
   }
 
   callEnded(call: SubscriptionCall): void {
     this.#calls.delete(call)
   }
 
+  /** Ends all calls. That takes several ticks if there are many, unless the node is stopping. */
   terminateAll(error: unknown): void {
-    for (const call of [...this.#calls]) call.terminate(error)
+    const { admission, scheduler } = this.shared
+    if (admission.isClosed) for (const call of [...this.#calls]) call.terminate(error)
+    else scheduler.forEach(this.context, [...this.#calls], call => call.terminate(error))
   }
 
   randomId(): string {
@@ -255,31 +284,49 @@ export class Subscriptions implements SubscriptionHost {
   #add(description: SubscriptionDescription): SubscriptionQuery {
     const { id, query, componentName, request, subscriber } = description
     const heldBytes = MESSAGE_BYTES + request.length * REQUEST_COPIES
-    admit(subscriber.memory, heldBytes)
+    if (!subscriber.memory.fits(heldBytes)) throw overloadError(subscriber.memory, heldBytes)
+    this.#tellNow(id)
     const counts = [this.shared.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
     const subscription = new SubscriptionQuery(description, wrapSubscriptionRequest(request), counts)
     this.#subscriptions.set(id, subscription)
-    subscription.heldBytes = heldBytes
+    subscription.memory.charge(heldBytes)
+    subscription.memory.onEvict(reason => this.end(id, 'AXONIQ-1900', reason))
     addToIndex(this.#byQueryName, query, subscription)
     return subscription
   }
 
   /** Announces a subscription query to a handler, at most once. */
   #announce(subscription: SubscriptionQuery, handler: QueryHandler): void {
-    if (handler.isClosed || subscription.handlers.has(handler)) return
-    addToIndex(this.#byHandler, handler, subscription)
-    subscription.announce(handler)
+    if (this.#link(subscription, handler)) handler.feed.subscribe(subscription.id, subscription.subscribeMessage)
   }
-}
 
-function addToIndex<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
-  const set = sets.get(key)
-  if (set === undefined) sets.set(key, new Set([value]))
-  else set.add(value)
-}
+  *#replay(handler: QueryHandler, query: string): Replay {
+    for (const subscription of this.#byQueryName.get(query) ?? []) {
+      if (!handler.handles(query)) return
+      yield this.#link(subscription, handler) ? subscription.subscribeMessage : undefined
+    }
+  }
 
-function removeFromIndex<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
-  const set = sets.get(key)
-  set?.delete(value)
-  if (set?.size === 0) sets.delete(key)
+  /** Records that a handler is about to learn of a subscription query. Returns false if it knows it already, or is closed. */
+  #link(subscription: SubscriptionQuery, handler: QueryHandler): boolean {
+    if (handler.isClosed || subscription.handlers.has(handler)) return false
+    addToIndex(this.#byHandler, handler, subscription)
+    subscription.handlers.add(handler)
+    return true
+  }
+
+  /** Keeps its iterator between steps, because a new one would have to skip all deleted entries. */
+  #tellNext(): boolean {
+    this.#endedIds ??= this.#ended.keys()
+    const { value: id } = this.#endedIds.next()
+    if (id === undefined) this.#endedIds = undefined
+    else this.#tellNow(id)
+    return id !== undefined
+  }
+
+  #tellNow(id: string): void {
+    const task = this.#ended.get(id)
+    this.#ended.delete(id)
+    task?.()
+  }
 }

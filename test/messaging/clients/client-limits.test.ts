@@ -40,17 +40,17 @@ t.test(
 
 t.test('a report is charged for its decoded size while it is retained', async t => {
   const { messaging, clock } = messagingWith()
-  const { session } = connect(messaging)
-  let charged = 0
-  const charge = (bytes: number) => (charged += bytes)
-  for (let repeat = 0; repeat < 3; repeat++) session.processorInfo(withSegments(1000), charge)
-  t.ok(charged > 100_000 && charged < 200_000, `${charged} bytes`)
-  session.processorInfo(withSegments(1, 'x'.repeat(1_000_000)), charge)
+  const { session, out } = connect(messaging)
+  const registered = out.memory.amount
+  const charged = () => out.memory.amount - registered
+  for (let repeat = 0; repeat < 3; repeat++) session.processorInfo(withSegments(1000))
+  t.ok(charged() > 100_000 && charged() < 200_000, `${charged()} bytes`)
+  session.processorInfo(withSegments(1, 'x'.repeat(1_000_000)))
   t.equal((await messaging.processors.list())[0]?.instances[0]?.segments[0]?.errorState.length, 1000)
-  t.ok(charged < 5000)
+  t.ok(charged() < 5000)
   clock.advance(30_001)
   await messaging.processors.list()
-  t.equal(charged, 0)
+  t.equal(charged(), 0)
 })
 
 t.test('clients and registrations are limited per context, and released when they leave', async t => {

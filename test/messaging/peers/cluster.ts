@@ -1,4 +1,4 @@
-import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
+import { AdmissionControl, ManualClock, type SharedResource, silentLogger } from '../../../src/kernel/index.js'
 import { Messaging, type MessagingOptions, type ServingNodesProvider } from '../../../src/messaging/index.js'
 import { defaultOptions, testNode } from '../fixtures.js'
 import { Network } from './network.js'
@@ -6,6 +6,7 @@ import { Network } from './network.js'
 export interface TestNode {
   readonly name: string
   readonly messaging: Messaging
+  readonly memory: SharedResource
 }
 
 /** An in-memory cluster whose nodes all serve the context `default` and share one clock. */
@@ -24,7 +25,7 @@ export class TestCluster {
     this.network.settle()
   }
 
-  start(name: string, options = this.options): TestNode {
+  start(name: string, options = this.options, { memory } = new AdmissionControl()): TestNode {
     let ids = 0
     const messaging = new Messaging(
       { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...options },
@@ -34,10 +35,11 @@ export class TestCluster {
         random: Math.random,
         randomId: () => `${name}-${++ids}`,
         node: { ...testNode, name },
+        memory,
         calls: this.network.callsOf(name)
       }
     )
-    const node = { name, messaging }
+    const node = { name, messaging, memory }
     this.#nodes.set(name, node)
     this.network.serve(name, messaging.peers!.methods)
     messaging.follow(this.#peers())
@@ -55,6 +57,19 @@ export class TestCluster {
 
   get(name: string): Messaging {
     return this.#nodes.get(name)!.messaging
+  }
+
+  /** Returns the memory that a node has charged to queues, feeds and remote handlers. */
+  memoryUsed(name: string): number {
+    return this.#nodes.get(name)!.memory.used
+  }
+
+  /** Delivers messages and runs deferred work until neither is left. */
+  async settle(): Promise<void> {
+    do {
+      this.network.settle()
+      await new Promise(setImmediate)
+    } while (this.network.step() || [...this.#nodes.values()].some(({ messaging }) => messaging.scheduler.waiting > 0))
   }
 
   /** Delivers messages between the nodes until the promise settles. */

@@ -1,7 +1,8 @@
 import t from 'tap'
+import { smallAdmission } from '../../support/admission.js'
 import { HANDLER_LINK_PATH } from '../../../src/messaging/peers/outbound-link.js'
 import { handler } from '../command-fixtures.js'
-import { CommandResponses, command, defaultOptions } from '../fixtures.js'
+import { CommandResponses, command } from '../fixtures.js'
 import { Handler, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 import type { Network } from './network.js'
@@ -36,14 +37,15 @@ for (const [cause, disrupt, reason] of [
 }
 
 t.test('a link is closed when its node stops reading subscription queries', async t => {
-  const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultOptions.peers, unsentBytesMax: 1 } })
+  const cluster = new TestCluster(['a'])
+  cluster.start('b', {}, smallAdmission())
   new Handler(cluster.get('a').queries)
   cluster.network.settle()
   cluster.network.windowMax = 1
   const subscriber = new Subscriber(cluster.get('b').queries)
   subscriber.permits(10)
   subscriber.subscribe('s1')
-  subscriber.requestInitialResult('s1')
+  subscriber.requestInitialResult('s1', { component: 'c'.repeat(600_000) })
   t.match(subscriber.responses, [
     {
       response: {

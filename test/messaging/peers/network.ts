@@ -92,7 +92,8 @@ class Call implements OutgoingCall {
     const reply = (message: Buffer) => {
       if (this.#isCut) return false
       const isWritable = this.toCaller.send(() => this.listener.onMessage(message), message.length)
-      if (this.toCaller.unsentBytes > this.network.unsentBytesMax) this.break()
+      const { unsentBytesMax } = this.network
+      if (Number.isFinite(unsentBytesMax) && this.toCaller.unsentBytes > unsentBytesMax) this.break()
       return isWritable
     }
     const end = () => {

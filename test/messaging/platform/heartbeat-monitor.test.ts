@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { Clock } from '../../../src/kernel/index.js'
+import { FairScheduler } from '../../../src/messaging/index.js'
 import type { ClientSession } from '../../../src/messaging/platform/client-session.js'
 import { HeartbeatMonitor } from '../../../src/messaging/platform/heartbeat-monitor.js'
 import { ServerError } from '../../../src/wire/index.js'
@@ -54,7 +55,7 @@ t.test('heartbeats', async t => {
     const sessions = [monitored as unknown as ClientSession]
     new HeartbeatMonitor(
       defaultOptions.heartbeat,
-      clock,
+      { clock, scheduler: new FairScheduler(clock) },
       () => sessions,
       session => silent.push(session)
     )

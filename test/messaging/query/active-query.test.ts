@@ -1,6 +1,7 @@
 import t from 'tap'
+import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { scanQueryRequest } from '../../../src/wire/index.js'
-import { Caller, Handler, queriesWith, queryRequest, queryResponse } from './fixtures.js'
+import { Caller, Handler, queriesWith, queryRequest } from './fixtures.js'
 
 t.test('selecting handlers', async t => {
   t.test('a query without a handler completes with AXONIQ-5000 and the name of the query', async t => {
@@ -358,16 +359,16 @@ t.test('flow control', async t => {
   })
 
   t.test('a query is terminated if its caller never reads and its handler never stops', async t => {
-    const { queries } = queriesWith({ unsentBytesMax: 10_000 })
+    const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
+    caller.memory = smallAdmission(MIB).memory.reserve(testOwner())
     queries.query('default', queryRequest({ id: 'q1' }), caller)
     caller.hasBackpressure = true
-    const bytes = queryResponse('q1').length
-    for (let n = 0; n < 1000; n++) handler.respond('q1')
-    t.ok(caller.written.length * bytes <= 10_000 + bytes)
+    for (let n = 0; n < 1000; n++) handler.respond('q1', 'x'.repeat(1000))
+    t.ok(caller.memory.amount < MIB / 2 + 1100)
     t.equal(caller.outcome, 'failed')
-    t.match(caller.error, { code: 'AXONIQ-1900' })
+    t.match(caller.error, { code: 'AXONIQ-1900', message: /client-percent/ })
     t.equal(handler.calls.at(-1), 'cancel q1')
     t.equal(queries.inProgress, 0)
   })

@@ -6,6 +6,7 @@ import {
 } from '../../../src/kernel/index.js'
 import {
   ClientRegistry,
+  FairScheduler,
   type HandlerRegistration,
   type OutboundStream,
   type QueryHandlerStream,
@@ -29,13 +30,14 @@ import { defaultOptions } from '../fixtures.js'
 export class FakeStream implements OutboundStream {
   memory = unlimitedReservation()
   readonly written: Buffer[] = []
-  /** Whether writes signal backpressure. */
+  /** Whether writes signal backpressure. Like a transport, the stream then charges them to its memory. */
   hasBackpressure = false
   outcome: 'open' | 'ended' | 'failed' = 'open'
   error: unknown
 
   write(message: Buffer): boolean {
     this.written.push(message)
+    if (this.hasBackpressure) this.memory.charge(message.length)
     return !this.hasBackpressure
   }
 
@@ -70,7 +72,8 @@ export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = ne
       clients,
       handlers,
       admission: new ShutdownGate(),
-      memory
+      memory,
+      scheduler: new FairScheduler(clock)
     }
   )
   return { queries, clock, clients, topology }

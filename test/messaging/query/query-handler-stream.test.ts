@@ -1,4 +1,5 @@
 import t from 'tap'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { contextRemovedReason } from '../../../src/messaging/context-close-reason.js'
 import { REGISTRATIONS_MAX } from '../../../src/messaging/handlers/handler-stream.js'
 import { ServerError } from '../../../src/wire/index.js'
@@ -273,7 +274,7 @@ t.test('closing a query handler stream', async t => {
     handler.stream.close('gone')
     handler.subscribe('find', 'Item')
     handler.stream.addPermits('handler', 1)
-    handler.stream.feed.request('s1', Buffer.alloc(1))
+    handler.stream.feed.send('s1', Buffer.alloc(1))
     handler.respond('q1')
     handler.complete('q1')
     handler.update('s1')
@@ -284,17 +285,17 @@ t.test('closing a query handler stream', async t => {
 })
 
 t.test('is forced on a handler that does not read, so that its buffer stays bounded', async t => {
-  const { queries } = queriesWith({ unsentBytesMax: 1000 })
+  const { queries } = queriesWith({}, smallAdmission(MIB))
   const handler = new Handler(queries)
   handler.out.hasBackpressure = true
-  for (let n = 0; n < 100; n++) {
+  for (let n = 0; n < 2000; n++) {
     const subscriber = new Subscriber(queries)
     subscriber.permits(10)
     subscriber.subscribe(`s${n}`)
   }
   t.ok(handler.out.written.reduce((sum, { length }) => sum + length, 0) < 1200)
   t.equal(handler.out.outcome, 'failed')
-  t.match(handler.out.error, { code: 'AXONIQ-1900' })
+  t.match(handler.out.error, { code: 'AXONIQ-1900', message: /subscription queries.*client-percent/ })
   t.same([...queries.handlers()], [])
 })
 

@@ -1,49 +1,131 @@
 import t from 'tap'
-import { defaultOptions } from '../fixtures.js'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { TestCluster } from '../peers/cluster.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 
-const COUNT = 1500
+/** The long form has as many subscription queries as one context may have on a node. */
+const COUNT = process.env.CI_FULL === '1' ? 25_000 : 2000
+const ANNOUNCEMENT_BYTES = 1000
+const IDS = Array.from({ length: COUNT }, (_, n) => `s${n}`)
+
+/** Creates two nodes, with subscribers on `a` whose handler has left. A handler's share of memory holds 1.5 copies of the announcements. */
+async function subscribed() {
+  const cluster = new TestCluster([])
+  for (const node of ['a', 'b'])
+    cluster.start(node, {}, smallAdmission(MIB + 3 * COUNT * ANNOUNCEMENT_BYTES))
+  cluster.network.windowMax = 50
+  const { queries } = cluster.get('a')
+  const old = new Handler(queries)
+  const subscribers = IDS.map(id => {
+    const subscriber = new Subscriber(queries)
+    subscriber.subscribe(id, { component: 'c'.repeat(ANNOUNCEMENT_BYTES - 100), numberOfPermits: 10 })
+    return subscriber
+  })
+  old.stream.close('restarted')
+  await cluster.settle()
+  return { cluster, queries, subscribers }
+}
+
+/** Returns what a handler has received since the last call. */
+function take(handler: Handler): string {
+  const { calls } = handler
+  handler.out.written.length = 0
+  return calls.join()
+}
+
+const all = (request: string) => IDS.map(id => `${request} ${id}`).join()
 
 for (const node of ['a', 'b']) {
-  t.test(`a slow handler on ${node} learns the start and end of all subscription queries of a`, async t => {
-    // The announcements exceed this limit, but a backlog of their ids does not.
-    const unsentBytesMax = 300_000
-    const cluster = new TestCluster(['a', 'b'], {
-      queries: { ...defaultOptions.queries, unsentBytesMax },
-      peers: { ...defaultOptions.peers, unsentBytesMax }
+  t.test(`slow handlers on ${node} learn the start and end of all subscription queries of a`, async t => {
+    const { cluster, queries, subscribers } = await subscribed()
+    const handlers = ['one', 'two', 'three'].map(component => {
+      const handler = new Handler(cluster.get(node).queries, { component })
+      t.ok(handler.out.written.length < COUNT, 'the burst yields to the event loop')
+      handler.out.hasBackpressure = true
+      return handler
     })
-    cluster.network.windowMax = 50
-    const { queries } = cluster.get('a')
-    const old = new Handler(queries)
-    const subscribers = Array.from({ length: COUNT }, (_, n) => {
-      const subscriber = new Subscriber(queries)
-      subscriber.subscribe(`s${n}`, { component: 'c'.repeat(200) })
-      return subscriber
-    })
-    old.stream.close('restarted')
-    const handler = new Handler(cluster.get(node).queries)
-    t.ok(handler.out.written.length < COUNT, 'the burst yields to the event loop')
-    handler.out.hasBackpressure = true
-    const read = async () => {
-      for (let tick = 0; tick < 20; tick++) {
-        cluster.network.settle()
-        for (let drains = 0; drains < COUNT / 5; drains++) handler.stream.resume()
-        await new Promise(setImmediate)
-      }
+    const read = async (handler: Handler) => {
+      const received = handler.out.written.length
+      await cluster.settle()
+      t.ok(handler.out.written.length <= received + 1, 'nothing is written during backpressure')
+      handler.out.hasBackpressure = false
+      handler.stream.resume()
+      await cluster.settle()
+      handler.out.hasBackpressure = true
+      return take(handler)
     }
-    cluster.network.settle()
+    await cluster.settle()
     queries.query('default', queryRequest({ id: 'q' }), new Caller())
-    await read()
-    t.equal(
-      handler.calls.join(),
-      [...subscribers.map((_, n) => `subscribe s${n}`), 'query q'].join(),
-      'a query does not overtake announcements'
-    )
-    handler.out.written.length = 0
+    for (const handler of handlers) {
+      t.equal(await read(handler), `${all('subscribe')},query q`, 'a query does not overtake announcements')
+      handler.complete('q')
+    }
     for (const { call } of subscribers) call.onCancel()
-    await read()
-    t.equal(handler.calls.join(), subscribers.map((_, n) => `unsubscribe s${n}`).join())
-    t.equal(handler.out.outcome, 'open')
+    for (const handler of handlers) {
+      t.equal(await read(handler), all('unsubscribe'))
+      handler.stream.close('stopped')
+    }
+    await cluster.settle()
+    t.same([cluster.memoryUsed('a'), cluster.memoryUsed('b')], [0, 0])
   })
 }
+
+t.test('a remote handler gets all subscription queries back after a link loss and after a restart', async t => {
+  const { cluster, subscribers } = await subscribed()
+  const handler = new Handler(cluster.get('b').queries)
+  await cluster.settle()
+  t.equal(take(handler), all('subscribe'))
+  cluster.network.break('a', 'b')
+  cluster.network.settle()
+  t.ok(handler.out.written.length < COUNT, 'the cleanup yields to the event loop')
+  await cluster.settle()
+  t.equal(take(handler), all('unsubscribe'))
+  cluster.clock.advance(250)
+  await cluster.settle()
+  t.equal(take(handler), all('subscribe'))
+  cluster.kill('b')
+  const restarted = new Handler(cluster.start('b').messaging.queries)
+  await cluster.settle()
+  cluster.clock.advance(250)
+  await cluster.settle()
+  t.equal(take(restarted), all('subscribe'))
+  restarted.update(IDS.at(-1)!)
+  await cluster.settle()
+  t.same(subscribers.at(-1)!.results, ['update'])
+  t.ok(subscribers.every(({ outcome }) => outcome === 'open'))
+})
+
+t.test('an id that is used again before the handler has been told of its end stays subscribed', async t => {
+  const { cluster, queries, subscribers } = await subscribed()
+  const handler = new Handler(queries)
+  await cluster.settle()
+  take(handler)
+  cluster.get('a').scheduler.enqueue('busy', () => {})
+  for (const { call } of subscribers) call.onCancel()
+  t.equal(take(handler), '', 'a busy node tells the handler later')
+  new Subscriber(queries).subscribe('s7')
+  await cluster.settle()
+  t.same(
+    handler.calls.filter(call => call.endsWith(' s7')),
+    ['unsubscribe s7', 'subscribe s7']
+  )
+  t.equal(handler.calls.length, COUNT + 1)
+})
+
+t.test('a remote handler that does not read loses its stream, and a slow one beside it does not', async t => {
+  const cluster = new TestCluster(['a'])
+  const { queries } = cluster.start('b', {}, smallAdmission(MIB)).messaging
+  const slow = new Handler(queries, { clientId: 'slow' })
+  const stuck = new Handler(queries, { clientId: 'stuck' })
+  await cluster.settle()
+  for (const { out } of [slow, stuck]) out.hasBackpressure = true
+  const metaData = { large: { data: { $case: 'textValue', value: 'x'.repeat(50_000) } } } as const
+  for (let n = 0; n < 20; n++) {
+    new Subscriber(cluster.get('a').queries).subscribe(`s${n}`, { metaData })
+    await cluster.settle()
+    slow.stream.resume()
+  }
+  t.match(stuck.out.error, { code: 'AXONIQ-1900', message: /client-percent/ })
+  t.equal(slow.calls.length, 20)
+  t.ok(cluster.memoryUsed('b') < 10_000)
+})

@@ -1,8 +1,8 @@
 import t from 'tap'
+import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
 import { QueryResponse } from '../../../src/wire/generated/query.js'
 import { decodeMessage, GrpcStatus } from '../../../src/wire/index.js'
-import { exhaust, smallAdmission, testOwner } from '../../support/admission.js'
 import { Handler, queriesWith, queryResponse, Subscriber } from '../query/fixtures.js'
 
 function subscribed(changes = {}, permits = 100) {
@@ -151,15 +151,18 @@ t.test('updates of a subscription query', async t => {
   )
 
   t.test('end the call of a subscriber that has permits but does not read', async t => {
-    const { handler, subscriber } = subscribed({ unsentBytesMax: 1000 }, 1_000_000)
+    const { handler, subscriber } = subscribed({}, 1_000_000)
+    subscriber.memory = smallAdmission(MIB).memory.reserve(testOwner())
     subscriber.hasBackpressure = true
-    for (let n = 0; n < 1000; n++) handler.update('s1')
-    t.ok(subscriber.written.reduce((sum, { length }) => sum + length, 0) < 1100)
-    t.equal(subscriber.outcome, 'failed')
+    for (let n = 0; n < 1000; n++) handler.update('s1', 'x'.repeat(1000))
+    t.ok(subscriber.written.reduce((sum, { length }) => sum + length, 0) < MIB / 2 + 1100)
+    t.match(subscriber.error, { code: 'AXONIQ-1900', message: /myelin\.admission\.client-percent/ })
   })
 
   t.test('do not end the call of a subscriber that reads again in time', async t => {
-    const { handler, subscriber } = subscribed({ unsentBytesMax: 200 }, 1_000_000)
+    const { handler, subscriber } = subscribed({}, 1_000_000)
+    subscriber.memory = smallAdmission(MIB).memory.reserve(testOwner())
+    exhaust(subscriber.memory)
     for (let n = 0; n < 100; n++) {
       subscriber.hasBackpressure = true
       handler.update('s1')

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { exhaust, smallAdmission, testOwner } from '../../support/admission.js'
 import { RequestIntake } from '../../../plugins/messaging/request-intake.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { ServerError } from '../../../src/wire/index.js'
@@ -29,7 +30,7 @@ for (const end of ['onHalfClose', 'onCancel'] as const) {
 }
 
 t.test('an intercepted subscription query continues after its transport has drained', async t => {
-  const { queries } = queriesWith({ unsentBytesMax: 1 })
+  const { queries } = queriesWith()
   const handler = new Handler(queries)
   const subscriber = new Subscriber(queries)
   const listener = new RequestIntake('subscription_query', queries, request => request).wrap(
@@ -37,6 +38,8 @@ t.test('an intercepted subscription query continues after its transport has drai
     {} as StreamCall
   )
   listener.onMessage(subscriptionRequest('subscribe', { id: 's1', numberOfPermits: 10 }))
+  subscriber.memory = smallAdmission().memory.reserve(testOwner())
+  exhaust(subscriber.memory)
   subscriber.hasBackpressure = true
   handler.update('s1', 'one')
   listener.onDrain?.()

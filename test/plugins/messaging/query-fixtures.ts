@@ -53,7 +53,8 @@ export class QueryTestServer {
   readonly #server: GrpcServer
   readonly #clients: Client[] = []
 
-  constructor(options: Partial<QueryOptions> = {}) {
+  constructor(options: Partial<QueryOptions> = {}, admission = new AdmissionControl()) {
+    const scheduler = new FairScheduler(systemClock)
     let ids = 0
     const randomId = () => `id-${++ids}`
     this.queries = new QueryRouter(
@@ -66,18 +67,20 @@ export class QueryTestServer {
         clients: new ClientRegistry(randomId, systemClock),
         handlers: { handlerAdded() {}, handlerRemoved() {} },
         admission: new ShutdownGate(),
-        memory: new AdmissionControl().memory
+        memory: admission.memory,
+        scheduler
       }
     )
     this.#server = new GrpcServer({
       transport: testTransport,
+      admission,
       port: 0,
       host: '127.0.0.1',
       services: [
         queryService(this.queries, {
           nodeName: 'node-1',
           log: silentLogger,
-          scheduler: new FairScheduler(systemClock)
+          scheduler
         })
       ],
       log: silentLogger,

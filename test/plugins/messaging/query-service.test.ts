@@ -1,4 +1,5 @@
 import t from 'tap'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { eventually, QueryTestServer, type RealCaller, status } from './query-fixtures.js'
 
 t.test('a query completes over gRPC', async t => {
@@ -166,7 +167,7 @@ t.test('a slow caller slows down a streaming handler, and no response is lost', 
 })
 
 t.test('a query is cancelled when its caller reads nothing and the handler does not stop', async t => {
-  const world = await new QueryTestServer({ unsentBytesMax: 1024 * 1024 }).start(t)
+  const world = await new QueryTestServer({}, smallAdmission(2 * MIB)).start(t)
   const handler = await world.handler().registered()
   const caller = world.ask()
   caller.call.pause()
