@@ -6,6 +6,8 @@ interface Caller {
   readonly socket: Socket
   readonly certificate: string | undefined
   isAuthenticated: boolean
+  /** Whether the connection has been charged to an owner; see `ConnectionShares`. */
+  isClaimed: boolean
 }
 
 /** The authentication state of each client connection, keyed by `peer`: the client's address and port. */
@@ -20,7 +22,7 @@ export class CallerRegistry {
    */
   add(peer: string, socket: Socket, certificate: string | undefined): boolean {
     if (this.#byPeer.has(peer)) return false
-    this.#byPeer.set(peer, { socket, certificate, isAuthenticated: false })
+    this.#byPeer.set(peer, { socket, certificate, isAuthenticated: false, isClaimed: false })
     socket.once('close', () => this.#byPeer.delete(peer))
     return true
   }
@@ -39,6 +41,6 @@ export class CallerRegistry {
     const caller = this.#byPeer.get(owner.client)
     if (caller === undefined) return
     caller.isAuthenticated = true
-    this.shares.claim(caller.socket, owner)
+    caller.isClaimed ||= this.shares.claim(caller.socket, owner)
   }
 }

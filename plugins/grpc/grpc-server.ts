@@ -103,7 +103,8 @@ function createCallDispatcher(methods: MethodTable, options: ServerCallOptions) 
   return (path: string, call: TransportCall): boolean => {
     const served = methods.paths.get(path)
     if (served === undefined) return false
-    const { method, counters } = served
+    const { method, counters, requestBytesMax } = served
+    if (requestBytesMax !== undefined) call.limitMessages(requestBytesMax)
     const exchange =
       method.kind === 'unary'
         ? new UnaryServerCall(call, method, counters, options)

@@ -1,4 +1,5 @@
 import type { GrpcMethod, GrpcService } from '../../src/wire/grpc/index.js'
+import { requestBytesMaxOf } from './request-size.js'
 
 export class MethodCounters {
   calls = 0
@@ -16,6 +17,8 @@ export class MethodCounters {
 export interface ServedMethod {
   readonly method: GrpcMethod
   readonly counters: MethodCounters
+  /** See `requestBytesMaxOf`. */
+  readonly requestBytesMax: number | undefined
 }
 
 /** Legacy service names that very old clients use. */
@@ -59,7 +62,7 @@ export class MethodTable {
         `Two plugins serve the gRPC method ${method.path}; remove one of them from myelin.plugins`
       )
     }
-    const served = { method, counters: new MethodCounters() }
+    const served = { method, counters: new MethodCounters(), requestBytesMax: requestBytesMaxOf(method) }
     this.#services.add(service)
     this.#byPath.set(method.path, served)
     const alias = ALIASES[service]

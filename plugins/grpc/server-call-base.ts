@@ -22,7 +22,6 @@ import {
 } from '../../src/wire/index.js'
 import type { CallerRegistry } from './caller-registry.js'
 import type { MethodCounters } from './method-table.js'
-import { requestBytesMaxOf } from './request-size.js'
 
 export interface ServerCallOptions {
   readonly log: Logger
@@ -81,8 +80,6 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
   /** Authorizes the caller and checks the context before any message is read, then hands the call to the service. */
   open(): void {
     this.memory.onEvict(reason => this.#evict(reason))
-    const bytesMax = requestBytesMaxOf(this.subject)
-    if (bytesMax !== undefined) this.call.limitMessages(bytesMax)
     try {
       const identity = this.#identify()
       if (identity instanceof Promise) this.#admitLater(identity)

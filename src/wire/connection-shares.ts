@@ -14,16 +14,21 @@ export class ConnectionShares {
     private readonly trust: (peer: string) => void
   ) {}
 
-  /** Charges the connection to the owner of one of its calls, unless it is charged already or the owner has used up its share. */
-  claim(socket: Socket, owner: Owner): void {
-    if (this.#claimed.has(socket) || socket.destroyed) return
+  /**
+   * Charges the connection to the owner of one of its calls, unless it is charged already or the owner has used up its share. Returns whether
+   * it is charged now.
+   */
+  claim(socket: Socket, owner: Owner): boolean {
+    if (this.#claimed.has(socket)) return true
+    if (socket.destroyed) return false
     const reservation = this.connections.reserve(owner)
     if (!reservation.tryCharge(1)) {
       reservation.close()
-      return
+      return false
     }
     this.#claimed.add(socket)
     socket.once('close', () => reservation.close())
     this.trust(`${socket.remoteAddress}:${socket.remotePort}`)
+    return true
   }
 }

@@ -15,6 +15,8 @@ export interface Evictable {
   readonly owner: Owner
   readonly amount: number
   evict(reason: string): void
+  /** Its position in `Account.evictables`, or -1. Only the account changes it. */
+  evictionIndex: number
 }
 
 /** The usage of one resource by the node, a context, a caller or a client. It includes the usage of the account's children. */
@@ -24,7 +26,8 @@ export class Account {
   borrowed = 0
   /** Number of open reservations and loans. Only a client's account has any. */
   holders = 0
-  readonly evictables = new Set<Evictable>()
+  /** In no particular order. Every call is added and removed twice, which costs several times as much in a `Set`. */
+  readonly evictables: Evictable[] = []
   readonly children = new Map<string, Account>()
 
   constructor(
@@ -45,6 +48,18 @@ export class Account {
       isAboveCeiling ||= account.used > account.ceiling
     }
     return isAboveCeiling
+  }
+
+  addEvictable(evictable: Evictable): void {
+    if (evictable.evictionIndex < 0) evictable.evictionIndex = this.evictables.push(evictable) - 1
+  }
+
+  removeEvictable(evictable: Evictable): void {
+    if (evictable.evictionIndex < 0) return
+    const last = this.evictables.pop()!
+    if (last !== evictable) this.evictables[evictable.evictionIndex] = last
+    last.evictionIndex = evictable.evictionIndex
+    evictable.evictionIndex = -1
   }
 
   /** Removes the descendants that nothing refers to. Returns true if this account is unused too. */

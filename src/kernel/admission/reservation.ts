@@ -16,6 +16,7 @@ export interface Ledger {
  */
 export class Reservation implements Evictable {
   amount = 0
+  evictionIndex = -1
   #client: Account
   #onEvict: ((reason: string) => void) | undefined
   #isClosed = false
@@ -83,13 +84,13 @@ export class Reservation implements Evictable {
     this.#client = client
     client.holders++
     this.ledger.change(client, this.amount)
-    if (this.#onEvict !== undefined) client.evictables.add(this)
+    if (this.#onEvict !== undefined) client.addEvictable(this)
   }
 
   /** Allows eviction. `listener` must end the work that holds the memory. It replaces any earlier listener. */
   onEvict(listener: (reason: string) => void): void {
     this.#onEvict = listener
-    if (!this.#isClosed) this.#client.evictables.add(this)
+    if (!this.#isClosed) this.#client.addEvictable(this)
   }
 
   evict(reason: string): void {
@@ -107,7 +108,7 @@ export class Reservation implements Evictable {
 
   #detach(): void {
     this.#client.holders--
-    if (this.#onEvict !== undefined) this.#client.evictables.delete(this)
-    this.ledger.change(this.#client, -this.amount)
+    this.#client.removeEvictable(this)
+    if (this.amount !== 0) this.ledger.change(this.#client, -this.amount)
   }
 }
