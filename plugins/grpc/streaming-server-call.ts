@@ -1,4 +1,5 @@
 import {
+  type OversizeReader,
   type StreamCall,
   type StreamListener,
   type StreamMethod,
@@ -45,6 +46,10 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     } catch (error) {
       this.abort(error)
     }
+  }
+
+  onOversize(error: Error): OversizeReader | undefined {
+    return this.#listener?.onOversize?.(error)
   }
 
   onEnd(): void {

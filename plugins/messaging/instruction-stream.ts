@@ -1,10 +1,11 @@
 import type { Logger } from '../../src/kernel/index.js'
 import { checkName, type FairScheduler, peekName } from '../../src/messaging/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import type { OversizeReader, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   MalformedMessageError,
+  MessageOutline,
   type MessageSchema,
   ServerError,
   scanEnvelope,
@@ -21,8 +22,8 @@ export interface ClientStream {
   resume(): void
   /** Cleans up after the connection has been lost. */
   close(reason: string): void
-  /** Closes the stream and ends the call. */
-  terminate(reason: string): void
+  /** Closes the stream and ends the call, with `error` if one is given. */
+  terminate(reason: string, error?: unknown): void
 }
 
 /** The protobuf field numbers of one kind of stream. */
@@ -74,23 +75,34 @@ export class InstructionStream implements StreamListener {
 
   /** Processes one message. An error affects only that message, and the stream stays open. */
   onMessage(message: Buffer): void {
-    const { schema, fields, isUrgent, refuse } = this.options
+    const { schema, fields, isUrgent } = this.options
     let envelope: ReturnType<typeof scanEnvelope>
     try {
       validateMessage(message, schema)
       envelope = scanEnvelope(message, fields.instructionId)
       checkName('instruction id', envelope.instructionId)
     } catch (error) {
-      this.#schedule(() => {
-        this.#fail(peekName(message, fields.instructionId), error)
-        refuse?.(message, error)
-      })
+      this.#refuse(message, error)
       return
     }
     const { field, start, end, instructionId } = envelope
     const request = message.subarray(start, end)
     if (this.#backlog.length === 0 && isUrgent(field)) this.#receive(field, request, instructionId)
     else this.#schedule(() => this.#receive(field, request, instructionId))
+  }
+
+  /** Treats a message that is too large like an invalid one, so that one large result does not fail the handler's other requests. */
+  onOversize(error: Error): OversizeReader {
+    const outline = new MessageOutline()
+    return {
+      push: chunk => outline.push(chunk),
+      end: () => {
+        const message = outline.finish()
+        if (message !== undefined) this.#refuse(message, new ServerError('AXONIQ-2001', error.message))
+        else
+          this.#schedule(() => this.options.stream.terminate('the client sent an unreadable message', error))
+      }
+    }
   }
 
   onHalfClose(): void {
@@ -105,6 +117,13 @@ export class InstructionStream implements StreamListener {
   onDrain(): void {
     this.#acks.resume()
     this.options.stream.resume()
+  }
+
+  #refuse(message: Buffer, error: unknown): void {
+    this.#schedule(() => {
+      this.#fail(peekName(message, this.options.fields.instructionId), error)
+      this.options.refuse?.(message, error)
+    })
   }
 
   /** Runs `task` after the earlier tasks of this stream, and stops reading from the client while any are waiting. */

@@ -91,11 +91,7 @@ function openStream(call: StreamCall, { platform, node, scheduler }: Messaging, 
 }
 
 /** Applies an instruction to the session. Returns false if the instruction is unknown. */
-function receive(
-  session: ClientSession,
-  field: number,
-  request: Buffer
-): boolean {
+function receive(session: ClientSession, field: number, request: Buffer): boolean {
   switch (field) {
     case FIELDS.heartbeat:
       session.heartbeat()

@@ -42,7 +42,7 @@ export class RequestIntake {
   }
 
   /** Wraps a subscriber's call. If an interceptor rejects a request, the wrapper throws, which ends the call and the subscription. */
-  wrap(subscription: Required<StreamListener>, call: StreamCall): StreamListener {
+  wrap(subscription: Required<Omit<StreamListener, 'onOversize'>>, call: StreamCall): StreamListener {
     if (this.interceptors === undefined) return subscription
     return {
       onMessage: request => {

@@ -1,4 +1,9 @@
-export { CALL_LIMITS, type CallChannelOptions, type CallCounters, type CallLimits } from './calls/call-channel.js'
+export {
+  CALL_LIMITS,
+  type CallChannelOptions,
+  type CallCounters,
+  type CallLimits
+} from './calls/call-channel.js'
 export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'

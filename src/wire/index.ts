@@ -70,6 +70,7 @@ export {
 export { encodeEventSignal } from './scan/event-signal.js'
 export { FieldReader, peekField, readEmbeddedMessage } from './scan/field-reader.js'
 export { LastFields } from './scan/last-fields.js'
+export { MessageOutline } from './scan/message-outline.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
   type ScannedCommand,

@@ -1,7 +1,12 @@
 import { constants } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
 import type { Reservation } from '../../../src/kernel/index.js'
-import { type CallMetadata, ERROR_CODE_TRAILER, type GrpcMethod } from '../../../src/wire/grpc/index.js'
+import {
+  type CallMetadata,
+  ERROR_CODE_TRAILER,
+  type GrpcMethod,
+  type OversizeReader
+} from '../../../src/wire/grpc/index.js'
 import {
   type CallListener,
   MessageDeframer,
@@ -132,6 +137,10 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     else if (this.#kind === 'clientStream' && mayBeNodeJsClient(this.metadata.get('user-agent')))
       afterRoundTrip(this.call.stream.session, end)
     else setImmediate(end)
+  }
+
+  onOversize(error: Error): OversizeReader | undefined {
+    return this.#listener?.onOversize?.(error)
   }
 
   onError(error: Error): void {

@@ -58,7 +58,9 @@ export class OutboundLink implements NodeCallListener {
     private readonly deps: OutboundLinkDeps
   ) {
     const { options, calls, commands, queries, scheduler } = deps
-    this.#memory = commands.context(context).shared.memory.reserve({ context, caller: '<remote handlers>', client: node })
+    this.#memory = commands
+      .context(context)
+      .shared.memory.reserve({ context, caller: '<remote handlers>', client: node })
     this.#receiveBacklog = scheduler.job(context, () => this.#receiveNext())
     this.#call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
     this.#output = new LinkRecordWriter(this.#call)

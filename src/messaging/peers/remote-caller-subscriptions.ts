@@ -2,8 +2,8 @@ import type { SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import type { ErrorCode } from '../../wire/index.js'
 import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { HandlerObserver } from '../handlers/per-context-router.js'
-import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryContextRouter } from '../query/query-context-router.js'
+import type { QueryHandler } from '../query/query-handler.js'
 import { addToIndex, removeFromIndex } from '../set-index.js'
 import { SharedAnnouncements } from '../subscription/shared-announcements.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
@@ -79,7 +79,8 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   closed(handler: QueryHandler): void {
     const ids = this.#idsByHandler.get(handler)
     this.#idsByHandler.delete(handler)
-    if (ids !== undefined) this.context.shared.scheduler.forEach(this.context.name, ids, id => this.#untrack(id, handler))
+    if (ids !== undefined)
+      this.context.shared.scheduler.forEach(this.context.name, ids, id => this.#untrack(id, handler))
   }
 
   close(): void {

@@ -1,6 +1,11 @@
 import type { Reservation } from '../../kernel/index.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
-import { Handler, type HandlerOwner, type RegistrationRequest, registrationBytes } from '../handlers/handler.js'
+import {
+  Handler,
+  type HandlerOwner,
+  type RegistrationRequest,
+  registrationBytes
+} from '../handlers/handler.js'
 import type { PerContextRouter } from '../handlers/per-context-router.js'
 import type { LinkRecordWriter } from './link-record-writer.js'
 import {

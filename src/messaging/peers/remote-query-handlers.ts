@@ -117,15 +117,11 @@ class RemoteQueryHandler extends RemoteHandler<QueuedInstruction> implements Que
   constructor(number: number, description: HandlerJson, set: RemoteQueryHandlers) {
     super(number, description, set)
     const { link, queue, context } = set
-    this.feed = new SubscriptionFeed(
-      this,
-      context,
-      {
-        hasBackpressure: () => link.output.hasBackpressure,
-        write: message => link.output.send(RECORD_KINDS.query, number, message),
-        backlogChanged: hasBacklog => queue.hold(hasBacklog),
-        overflowed: reason => link.close(`${link.node} is not reading its messages. ${reason}`)
-      }
-    )
+    this.feed = new SubscriptionFeed(this, context, {
+      hasBackpressure: () => link.output.hasBackpressure,
+      write: message => link.output.send(RECORD_KINDS.query, number, message),
+      backlogChanged: hasBacklog => queue.hold(hasBacklog),
+      overflowed: reason => link.close(`${link.node} is not reading its messages. ${reason}`)
+    })
   }
 }

@@ -72,7 +72,8 @@ export class ClientSession {
 
   /** Stores a report; see `ProcessorReports.put`. */
   processorInfo(info: EventProcessorInfo): void {
-    if (this.#client !== undefined && !this.#isClosed) this.deps.processors.put(this.#client, info, this.out.memory)
+    if (this.#client !== undefined && !this.#isClosed)
+      this.deps.processors.put(this.#client, info, this.out.memory)
   }
 
   heartbeat(): void {

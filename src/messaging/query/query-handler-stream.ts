@@ -48,16 +48,12 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
       isObsolete: instruction => instruction.isObsolete(),
       send: instruction => this.#deliver(instruction)
     })
-    this.feed = new SubscriptionFeed(
-      this,
-      owner,
-      {
-        hasBackpressure: () => this.#output.hasBackpressure,
-        write: message => this.#output.write(message),
-        backlogChanged: hasBacklog => this.queue.hold(hasBacklog),
-        overflowed: reason => this.#terminateStalled(reason)
-      }
-    )
+    this.feed = new SubscriptionFeed(this, owner, {
+      hasBackpressure: () => this.#output.hasBackpressure,
+      write: message => this.#output.write(message),
+      backlogChanged: hasBacklog => this.queue.hold(hasBacklog),
+      overflowed: reason => this.#terminateStalled(reason)
+    })
   }
 
   override subscribe(request: ClientRegistrationRequest): void {

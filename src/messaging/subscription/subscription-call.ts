@@ -89,7 +89,10 @@ export class SubscriptionCall implements Subscriber {
       return false
     }
     if (this.output.isFull) {
-      this.#terminateSlowSubscriber('AXONIQ-1900', `it is not reading its responses. ${this.memory.refuse(0)}`)
+      this.#terminateSlowSubscriber(
+        'AXONIQ-1900',
+        `it is not reading its responses. ${this.memory.refuse(0)}`
+      )
       return false
     }
     this.#permits--

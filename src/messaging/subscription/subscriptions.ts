@@ -297,7 +297,8 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Announces a subscription query to a handler, at most once. */
   #announce(subscription: SubscriptionQuery, handler: QueryHandler): void {
-    if (this.#link(subscription, handler)) handler.feed.subscribe(subscription.id, subscription.subscribeMessage)
+    if (this.#link(subscription, handler))
+      handler.feed.subscribe(subscription.id, subscription.subscribeMessage)
   }
 
   *#replay(handler: QueryHandler, query: string): Replay {

@@ -10,6 +10,7 @@ export {
   type GrpcMethod,
   GrpcService,
   type IdempotentRetry,
+  type OversizeReader,
   type ServerCall,
   type StreamCall,
   type StreamListener,

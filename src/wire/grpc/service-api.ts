@@ -62,6 +62,18 @@ export interface StreamListener {
   onHalfClose(): void
   onCancel(): void
   onDrain?(): void
+  /**
+   * Called instead of `onMessage` when an uncompressed message begins that exceeds the size limit. Without this method, the call fails with
+   * `error`. With it, the call goes on, and the message is passed to the reader without being buffered.
+   */
+  onOversize?(error: Error): OversizeReader
+}
+
+/** Receives a message that is too large to buffer. */
+export interface OversizeReader {
+  /** Delivers the next part of the message, as a view of the read buffer. */
+  push(chunk: Buffer): void
+  end(): void
 }
 
 interface MethodBase {

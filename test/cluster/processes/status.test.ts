@@ -5,6 +5,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { BytesClient } from '../../../bench/client.js'
 import type { HealthReport } from '../../../src/cluster/index.js'
+import { command } from '../../messaging/fixtures.js'
 import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { allSettled, ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { shippedServer } from '../../support/shipped-server.js'
@@ -153,6 +154,39 @@ t.test('every node of a real cluster reports the true status', async t => {
     await fetch(`${a.url}/v1/persistent-streams/mail`, { method: 'DELETE' })
     await untilKinds(urls[1], '')
   })
+
+  await t.test(
+    'a stuck handler is named on a node that neither it nor its callers are connected to',
+    async t => {
+      const [handlers, callers] = [
+        new GrpcClient(b.grpcPort, 'default'),
+        new GrpcClient(a.grpcPort, 'default')
+      ]
+      const stream = handlers.commandStream()
+      try {
+        const clientId = '7@orders'
+        stream.send({ $case: 'flowControl', value: { clientId, permits: 1000 } })
+        stream.send({
+          $case: 'subscribe',
+          value: { messageId: '', command: 'order', clientId, componentName: 'orders', loadFactor: 0 }
+        })
+        await until('the handler has received enough commands', async () => {
+          for (let n = 0; n < 100; n++)
+            callers.unary('command.CommandService/Dispatch', command()).answer.catch(() => {})
+          return stream.received.length >= 100
+        })
+        await untilKinds(c.url, 'handlerStuck')
+        t.match(
+          (await runMyelin(['status', '-S', c.url])).output,
+          /command handler 7@orders of orders in context default is stuck on b/
+        )
+      } finally {
+        stream.call.cancel()
+        for (const client of [handlers, callers]) client.close()
+      }
+      for (const url of urls) await untilKinds(url, '')
+    }
+  )
 
   await t.test('the printed remedy for a lost node clears its only finding', async t => {
     await cluster.kill('c')

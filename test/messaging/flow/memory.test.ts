@@ -6,6 +6,7 @@ import { wrapMessage } from '../../../src/wire/index.js'
 import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { dispatchMany, handler } from '../command-fixtures.js'
 import { CommandResponses, command, defaultOptions, messagingWith, testNode } from '../fixtures.js'
+import { TestCluster } from '../peers/cluster.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../query/fixtures.js'
 
 const LARGE = 'x'.repeat(100_000)
@@ -38,6 +39,21 @@ t.test('a handler that takes no commands fills only its own share of memory', as
   t.equal(healthy.out.written.length, 10)
   for (const { stream } of [stuck, healthy]) stream.close('gone')
   t.equal(memory.used, 0)
+})
+
+t.test('a stuck handler fills only its own share when the commands come from another node', async t => {
+  const cluster = new TestCluster(['callers'])
+  const { commands } = cluster.start('handlers', {}, smallAdmission(4 * MIB)).messaging
+  handler(commands, { permits: 0 })
+  const healthy = handler(commands, { clientId: 'healthy', names: ['bill'] })
+  await cluster.settle()
+  const responses = new CommandResponses()
+  for (const name of ['order', 'bill'])
+    dispatchMany(cluster.get('callers').commands, 30, responses, { name, metaData: LARGE_META_DATA })
+  await cluster.settle()
+  t.same(responses.codes, Array(10).fill('AXONIQ-1900'))
+  t.match(responses.all[0]?.errorMessage?.message, /Client handler\..*command queue/)
+  t.equal(healthy.out.written.length, 30)
 })
 
 t.test('a delivered command is charged only for what the router still holds', async t => {

@@ -1,4 +1,9 @@
-import { AdmissionControl, ManualClock, type SharedResource, silentLogger } from '../../../src/kernel/index.js'
+import {
+  AdmissionControl,
+  ManualClock,
+  type SharedResource,
+  silentLogger
+} from '../../../src/kernel/index.js'
 import { Messaging, type MessagingOptions, type ServingNodesProvider } from '../../../src/messaging/index.js'
 import { defaultOptions, testNode } from '../fixtures.js'
 import { Network } from './network.js'
@@ -69,7 +74,10 @@ export class TestCluster {
     do {
       this.network.settle()
       await new Promise(setImmediate)
-    } while (this.network.step() || [...this.#nodes.values()].some(({ messaging }) => messaging.scheduler.waiting > 0))
+    } while (
+      this.network.step() ||
+      [...this.#nodes.values()].some(({ messaging }) => messaging.scheduler.waiting > 0)
+    )
   }
 
   /** Delivers messages between the nodes until the promise settles. */

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { smallAdmission } from '../../support/admission.js'
 import { HANDLER_LINK_PATH } from '../../../src/messaging/peers/outbound-link.js'
+import { smallAdmission } from '../../support/admission.js'
 import { handler } from '../command-fixtures.js'
 import { CommandResponses, command } from '../fixtures.js'
 import { Handler, Subscriber } from '../query/fixtures.js'

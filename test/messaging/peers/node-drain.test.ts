@@ -1,6 +1,6 @@
 import t from 'tap'
 import { handler } from '../command-fixtures.js'
-import { CommandResponses, command, commandResponse, defaultOptions } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, defaultOptions, FakeStream } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
@@ -282,3 +282,20 @@ t.test(
     t.same(out.commandIds(), ['c1', 'needed'])
   }
 )
+
+t.test('a stopping node asks its clients to reconnect in batches', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const outs = Array.from({ length: 1200 }, (_, n) => {
+    const out = new FakeStream()
+    cluster
+      .get('a')
+      .platform.openStream('default', out)
+      .register({ clientId: `${n}`, componentName: 'app', tags: new Map(), version: '' })
+    return out
+  })
+  const requests = () => outs.reduce((sum, { written }) => sum + written.length, 0)
+  void cluster.get('a').drain(10_000)
+  t.equal(requests(), 500)
+  cluster.clock.advance(100)
+  t.ok(outs.every(({ written }) => written.length === 1))
+})

@@ -7,7 +7,8 @@ import { CommandResponses, command, FakeStream } from '../fixtures.js'
 import { TestCluster } from './cluster.js'
 
 const NAMES = Array.from({ length: 3000 }, (_, n) => `command-${n}`)
-const registered = (cluster: TestCluster, node: string) => [...cluster.get(node).commands.registrations('default')].length
+const registered = (cluster: TestCluster, node: string) =>
+  [...cluster.get(node).commands.registrations('default')].length
 
 /** Starts `b` beside a node that has many registrations. The link breaks if more than a few of them are unsent. */
 async function synced() {
@@ -38,47 +39,57 @@ t.test('a congested link gets the current registrations, not their history', asy
     stream.subscribe({ ...request, name: 'changing', loadFactor })
   }
   await cluster.settle()
-  t.match([...cluster.get('b').commands.registrations('default')].at(-1), { name: 'changing', loadFactor: 1000 })
+  t.match([...cluster.get('b').commands.registrations('default')].at(-1), {
+    name: 'changing',
+    loadFactor: 1000
+  })
 })
 
-t.test('a command waits for a new handler whose report was overtaken by the removal of the old one', async t => {
-  const cluster = new TestCluster(['a', 'b'])
-  const old = handler(cluster.get('a').commands)
-  await cluster.settle()
-  cluster.network.windowMax = 1
-  const { out } = handler(cluster.get('a').commands, { clientId: 'new', names: ['other', 'order'] })
-  old.stream.close('replaced')
-  const responses = new CommandResponses()
-  const { listener } = cluster.network.openCalls('b', HANDLER_LINK_PATH)[0]!
-  const onMessage = listener.onMessage.bind(listener)
-  listener.onMessage = record => {
-    onMessage(record)
-    if (record[0] === RECORD_KINDS.handlerClosed)
-      cluster.get('b').commands.dispatch('default', command({ id: 'c' }), responses.reply)
+t.test(
+  'a command waits for a new handler whose report was overtaken by the removal of the old one',
+  async t => {
+    const cluster = new TestCluster(['a', 'b'])
+    const old = handler(cluster.get('a').commands)
+    await cluster.settle()
+    cluster.network.windowMax = 1
+    const { out } = handler(cluster.get('a').commands, { clientId: 'new', names: ['other', 'order'] })
+    old.stream.close('replaced')
+    const responses = new CommandResponses()
+    const { listener } = cluster.network.openCalls('b', HANDLER_LINK_PATH)[0]!
+    const onMessage = listener.onMessage.bind(listener)
+    listener.onMessage = record => {
+      onMessage(record)
+      if (record[0] === RECORD_KINDS.handlerClosed)
+        cluster.get('b').commands.dispatch('default', command({ id: 'c' }), responses.reply)
+    }
+    await cluster.settle()
+    t.same([responses.codes, out.commandIds()], [[], ['c']])
   }
-  await cluster.settle()
-  t.same([responses.codes, out.commandIds()], [[], ['c']])
-})
+)
 
 for (const loss of ['link', 'stream']) {
-  t.test(`the loss of a ${loss} with many registrations is cleaned up in steps, and loses no command`, async t => {
-    const { cluster, stream } = await synced()
-    cluster.network.unsentBytesMax = Number.POSITIVE_INFINITY
-    const node = loss === 'link' ? 'b' : 'a'
-    const { commands } = cluster.get(node)
-    const name = NAMES.at(-1)!
-    const successor = handler(commands, { clientId: 'successor', names: [name] })
-    if (loss === 'link') cluster.kill('a')
-    else stream.close('connection lost')
-    t.ok(registered(cluster, node) > NAMES.length / 2)
-    const responses = new CommandResponses()
-    for (let n = 0; n < 50; n++) commands.dispatch('default', command({ name, routingKey: `${n}` }), responses.reply)
-    t.ok(successor.out.written.length < 50, 'some commands are routed to the lost handler')
-    await cluster.settle()
-    t.same([registered(cluster, node), successor.out.written.length, responses.codes], [1, 50, []])
-    successor.stream.close('stopped')
-    t.equal(cluster.memoryUsed(node), 0)
-  })
+  t.test(
+    `the loss of a ${loss} with many registrations is cleaned up in steps, and loses no command`,
+    async t => {
+      const { cluster, stream } = await synced()
+      cluster.network.unsentBytesMax = Number.POSITIVE_INFINITY
+      const node = loss === 'link' ? 'b' : 'a'
+      const { commands } = cluster.get(node)
+      const name = NAMES.at(-1)!
+      const successor = handler(commands, { clientId: 'successor', names: [name] })
+      if (loss === 'link') cluster.kill('a')
+      else stream.close('connection lost')
+      t.ok(registered(cluster, node) > NAMES.length / 2)
+      const responses = new CommandResponses()
+      for (let n = 0; n < 50; n++)
+        commands.dispatch('default', command({ name, routingKey: `${n}` }), responses.reply)
+      t.ok(successor.out.written.length < 50, 'some commands are routed to the lost handler')
+      await cluster.settle()
+      t.same([registered(cluster, node), successor.out.written.length, responses.codes], [1, 50, []])
+      successor.stream.close('stopped')
+      t.equal(cluster.memoryUsed(node), 0)
+    }
+  )
 }
 
 t.test('a registration that does not fit in memory is refused, and has no effect', async t => {
@@ -87,7 +98,10 @@ t.test('a registration that does not fit in memory is refused, and has no effect
   out.memory = smallAdmission(MIB).memory.reserve(testOwner())
   const stream = cluster.get('a').queries.openHandlerStream('default', out)
   const subscribe = (name: string) => stream.subscribe({ name, clientId: 'client', componentName: 'app' })
-  t.throws(() => NAMES.forEach(subscribe), { code: 'AXONIQ-1900', message: /myelin\.admission\.client-percent/ })
+  t.throws(() => NAMES.forEach(subscribe), {
+    code: 'AXONIQ-1900',
+    message: /myelin\.admission\.client-percent/
+  })
   t.ok(out.memory.amount <= MIB / 2)
   const { length } = [...stream.registrations]
   t.doesNotThrow(() => subscribe(NAMES[0]!), 'repeating a registration costs nothing')

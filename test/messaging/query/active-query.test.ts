@@ -1,6 +1,6 @@
 import t from 'tap'
-import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { scanQueryRequest } from '../../../src/wire/index.js'
+import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { Caller, Handler, queriesWith, queryRequest } from './fixtures.js'
 
 t.test('selecting handlers', async t => {

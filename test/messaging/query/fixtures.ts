@@ -1,5 +1,6 @@
 import {
   AdmissionControl,
+  type Logger,
   ManualClock,
   silentLogger,
   unlimitedReservation
@@ -51,7 +52,11 @@ export class FakeStream implements OutboundStream {
   }
 }
 
-export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = new AdmissionControl()) {
+export function queriesWith(
+  changes: Partial<QueryOptions> = {},
+  { memory } = new AdmissionControl(),
+  log: Logger = silentLogger
+) {
   const clock = new ManualClock()
   const random = new SeededRandom(1)
   let ids = 0
@@ -66,7 +71,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}, { memory } = ne
     { ...defaultOptions.queries, ...changes },
     {
       clock,
-      log: silentLogger,
+      log,
       randomId,
       random: () => random.next(),
       clients,

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { MIB, smallAdmission } from '../../support/admission.js'
 import { contextRemovedReason } from '../../../src/messaging/context-close-reason.js'
 import { REGISTRATIONS_MAX } from '../../../src/messaging/handlers/handler-stream.js'
 import { ServerError } from '../../../src/wire/index.js'
+import { MIB, smallAdmission } from '../../support/admission.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from './fixtures.js'
 
 t.test('query handler permits', async t => {

@@ -35,7 +35,7 @@ t.test('a long-running subscription query also retains only its own request', as
     failed: () => {},
     callEnded: () => {}
   }
-  const call = new SubscriptionCall(new BoundedOutput(new FakeStream()), host)
+  const call = new SubscriptionCall(new BoundedOutput(new FakeStream()), host, '')
   const request = subscriptionRequest('subscribe', { id: 's1' })
   call.onMessage(received(request))
   t.same(opened[0]?.request, request)

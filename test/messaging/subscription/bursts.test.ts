@@ -11,8 +11,7 @@ const IDS = Array.from({ length: COUNT }, (_, n) => `s${n}`)
 /** Creates two nodes, with subscribers on `a` whose handler has left. A handler's share of memory holds 1.5 copies of the announcements. */
 async function subscribed() {
   const cluster = new TestCluster([])
-  for (const node of ['a', 'b'])
-    cluster.start(node, {}, smallAdmission(MIB + 3 * COUNT * ANNOUNCEMENT_BYTES))
+  for (const node of ['a', 'b']) cluster.start(node, {}, smallAdmission(MIB + 3 * COUNT * ANNOUNCEMENT_BYTES))
   cluster.network.windowMax = 50
   const { queries } = cluster.get('a')
   const old = new Handler(queries)
@@ -70,30 +69,33 @@ for (const node of ['a', 'b']) {
   })
 }
 
-t.test('a remote handler gets all subscription queries back after a link loss and after a restart', async t => {
-  const { cluster, subscribers } = await subscribed()
-  const handler = new Handler(cluster.get('b').queries)
-  await cluster.settle()
-  t.equal(take(handler), all('subscribe'))
-  cluster.network.break('a', 'b')
-  cluster.network.settle()
-  t.ok(handler.out.written.length < COUNT, 'the cleanup yields to the event loop')
-  await cluster.settle()
-  t.equal(take(handler), all('unsubscribe'))
-  cluster.clock.advance(250)
-  await cluster.settle()
-  t.equal(take(handler), all('subscribe'))
-  cluster.kill('b')
-  const restarted = new Handler(cluster.start('b').messaging.queries)
-  await cluster.settle()
-  cluster.clock.advance(250)
-  await cluster.settle()
-  t.equal(take(restarted), all('subscribe'))
-  restarted.update(IDS.at(-1)!)
-  await cluster.settle()
-  t.same(subscribers.at(-1)!.results, ['update'])
-  t.ok(subscribers.every(({ outcome }) => outcome === 'open'))
-})
+t.test(
+  'a remote handler gets all subscription queries back after a link loss and after a restart',
+  async t => {
+    const { cluster, subscribers } = await subscribed()
+    const handler = new Handler(cluster.get('b').queries)
+    await cluster.settle()
+    t.equal(take(handler), all('subscribe'))
+    cluster.network.break('a', 'b')
+    cluster.network.settle()
+    t.ok(handler.out.written.length < COUNT, 'the cleanup yields to the event loop')
+    await cluster.settle()
+    t.equal(take(handler), all('unsubscribe'))
+    cluster.clock.advance(250)
+    await cluster.settle()
+    t.equal(take(handler), all('subscribe'))
+    cluster.kill('b')
+    const restarted = new Handler(cluster.start('b').messaging.queries)
+    await cluster.settle()
+    cluster.clock.advance(250)
+    await cluster.settle()
+    t.equal(take(restarted), all('subscribe'))
+    restarted.update(IDS.at(-1)!)
+    await cluster.settle()
+    t.same(subscribers.at(-1)!.results, ['update'])
+    t.ok(subscribers.every(({ outcome }) => outcome === 'open'))
+  }
+)
 
 t.test('an id that is used again before the handler has been told of its end stays subscribed', async t => {
   const { cluster, queries, subscribers } = await subscribed()

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
 import { QueryResponse } from '../../../src/wire/generated/query.js'
 import { decodeMessage, GrpcStatus } from '../../../src/wire/index.js'
+import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { Handler, queriesWith, queryResponse, Subscriber } from '../query/fixtures.js'
 
 function subscribed(changes = {}, permits = 100) {

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { exhaust, smallAdmission, testOwner } from '../../support/admission.js'
 import { RequestIntake } from '../../../plugins/messaging/request-intake.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { ServerError } from '../../../src/wire/index.js'
@@ -11,6 +10,7 @@ import {
   Subscriber,
   subscriptionRequest
 } from '../../messaging/query/fixtures.js'
+import { exhaust, smallAdmission, testOwner } from '../../support/admission.js'
 
 for (const end of ['onHalfClose', 'onCancel'] as const) {
   t.test(`handlers receive the intercepted subscription query, until ${end}`, async t => {

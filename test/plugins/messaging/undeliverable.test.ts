@@ -158,6 +158,28 @@ t.test('an invalid query response or update ends its own call, and is cancelled 
   await until(() => queryHandler.count('subscriptionQueryRequest') === 3)
 })
 
+t.test('a response above the size limit fails only its own request', async t => {
+  const server = await new QueryTestServer().start(t)
+  const queryHandler = await server.handler().registered()
+  const large = 'x'.repeat(5 * 1024 * 1024)
+  const [caller, bystander, subscriber] = [
+    server.ask({ id: 'q' }),
+    server.ask({ id: 'b' }),
+    server.subscribe('s', 9)
+  ]
+  await until(() => queryHandler.count('query') === 2 && queryHandler.count('subscriptionQueryRequest') === 1)
+  queryHandler.respond('q', large)
+  queryHandler.update('s', large)
+  queryHandler.respond('b', 'fine')
+  queryHandler.complete('b')
+  t.same((await caller.ended()).results, ['AXONIQ-0001'])
+  t.match((await subscriber.ended()).status, { details: /refused its response.*max-message-size/ })
+  t.same((await bystander.ended()).results, ['fine'])
+  const failure = new Promise(resolve => queryHandler.call.once('error', resolve))
+  queryHandler.call.write(Buffer.alloc(large.length, 0xff))
+  t.match(await failure, { code: 8 }, 'a message that names no request still ends the stream')
+})
+
 t.test('a caller on another node learns of an invalid response', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const [near, far] = [cluster.get('a'), cluster.get('b')]

@@ -1,5 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
-import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
+import type { CallMetadata, GrpcMethod, OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
@@ -132,6 +132,10 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     if (this.#kind === 'clientStream' && this.head.mayBeNodeJsClient)
       this.owner.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()
+  }
+
+  onOversize(error: Error): OversizeReader | undefined {
+    return this.#listener?.onOversize?.(error)
   }
 
   onError(error: Error): void {

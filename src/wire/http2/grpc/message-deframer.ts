@@ -1,6 +1,7 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
 import { type Reservation, TickBudget } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
+import type { OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { GrpcStatusError } from './grpc-status-error.js'
 
@@ -10,6 +11,8 @@ export interface MessageSink {
   /** Called when the stream has ended and all messages have been delivered. */
   onComplete(): void
   onError(error: Error): void
+  /** See `StreamListener.onOversize`. If there is no reader, `onError` follows. */
+  onOversize?(error: Error): OversizeReader | undefined
 }
 
 export interface DeframerOptions {
@@ -46,6 +49,8 @@ export class MessageDeframer {
   #isDone = false
   #isDelivering = false
   #messageBytesMax: number
+  /** Set while a message that exceeds the limit is arriving. */
+  #oversize: { readonly reader: OversizeReader; remainingBytes: number } | undefined
 
   constructor(
     private readonly sink: MessageSink,
@@ -203,12 +208,13 @@ export class MessageDeframer {
   /** Delivers the complete messages in the range and returns the offset of the remainder. */
   #deframe(bytes: Buffer, from: number, to: number): number {
     let offset = from
-    this.#neededBytes = PREFIX_BYTES
+    if (this.#oversize !== undefined) offset = this.#passOversize(bytes, offset, to)
+    else this.#neededBytes = PREFIX_BYTES
     while (!this.#isPaused && !this.#isDone && to - offset >= PREFIX_BYTES) {
       const length = bytes.readUInt32BE(offset + 1)
       if (length > this.#messageBytesMax) {
-        this.#fail(this.#tooLarge(length))
-        return offset
+        offset = this.#beginOversize(bytes, offset, to)
+        continue
       }
       const end = offset + PREFIX_BYTES + length
       if (end > to) {
@@ -223,6 +229,31 @@ export class MessageDeframer {
       offset = end
     }
     return offset
+  }
+
+  /** Handles the prefix of a message that is too large: fails the call, unless the sink has a reader for it. Returns the next offset. */
+  #beginOversize(bytes: Buffer, from: number, to: number): number {
+    const remainingBytes = bytes.readUInt32BE(from + 1)
+    const error = this.#tooLarge(remainingBytes)
+    const reader = bytes[from] === 0 ? this.sink.onOversize?.(error) : undefined
+    if (reader === undefined) {
+      this.#fail(error)
+      return from
+    }
+    this.#oversize = { reader, remainingBytes }
+    return this.#passOversize(bytes, from + PREFIX_BYTES, to)
+  }
+
+  #passOversize(bytes: Buffer, from: number, to: number): number {
+    const oversize = this.#oversize!
+    const end = Math.min(to, from + oversize.remainingBytes)
+    oversize.reader.push(bytes.subarray(from, end))
+    oversize.remainingBytes -= end - from
+    this.#neededBytes = oversize.remainingBytes > 0 ? 1 : PREFIX_BYTES
+    if (oversize.remainingBytes > 0) return end
+    this.#oversize = undefined
+    oversize.reader.end()
+    return end
   }
 
   #defer(): void {
@@ -248,7 +279,7 @@ export class MessageDeframer {
   }
 
   #finish(): void {
-    const isComplete = this.#bufferedBytes === 0
+    const isComplete = this.#bufferedBytes === 0 && this.#oversize === undefined
     this.close()
     if (isComplete) this.sink.onComplete()
     else

@@ -1,5 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
-import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
+import type { CallMetadata, GrpcMethod, OversizeReader } from '../../grpc/index.js'
 import type { GrpcStatus } from '../../grpc-status.js'
 
 /** Receives the events of a call from its transport, in order. No event follows `onError`, `onAbort` or a call to `finish`. */
@@ -14,6 +14,8 @@ export interface CallListener {
   onAbort(): boolean
   /** Called when the listener may write again after `write` returned false. */
   onDrain(): void
+  /** See `StreamListener.onOversize`. If there is no reader, `onError` follows. */
+  onOversize?(error: Error): OversizeReader | undefined
 }
 
 /** A call as both transports expose it: messages in each direction, followed by one status. */

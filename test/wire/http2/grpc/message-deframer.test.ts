@@ -46,6 +46,35 @@ const messages = fc.array(
   { maxLength: 30 }
 )
 
+t.test('passes oversize messages to a reader without buffering them, however the input is split', async t => {
+  const property = fc.property(
+    messages,
+    fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 5 }),
+    fc.boolean(),
+    (sent, sizes, isPaused) => {
+      const sink = new Sink()
+      const onOversize = () => {
+        const chunks: Buffer[] = []
+        return {
+          push: (chunk: Buffer) => chunks.push(chunk),
+          end: () => sink.onMessage(Buffer.concat(chunks))
+        }
+      }
+      const deframer = new MessageDeframer(
+        Object.assign(sink, { onOversize }),
+        { messageBytesMax: 6 },
+        'identity',
+        unlimitedReservation()
+      )
+      if (isPaused) sink.onMessageHook = () => deframer.pause()
+      feed(deframer, Buffer.concat(sent.map(frame)), sizes)
+      for (const _ of sent) deframer.resume()
+      assert.deepStrictEqual([sink.messages, sink.faults, sink.ends], [sent, [], 1])
+    }
+  )
+  t.doesNotThrow(() => fc.assert(property))
+})
+
 t.test(
   'delivers the same messages regardless of how the input is split and when reading is paused',
   async t => {
