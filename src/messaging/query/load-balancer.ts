@@ -82,7 +82,10 @@ export class LoadBalancer implements InstanceGroup {
       .sort((a, b) => a.load!.lastSelection - b.load!.lastSelection)[0]
   }
 
-  /** Compares two random candidates. A remote winner must also beat a local candidate, which a pair among many would rarely include. */
+  /**
+   * Compares two random candidates. A local candidate, which a pair among many would rarely include, then replaces a remote winner if it is
+   * clearly cheaper. If it also won ties, this second chance would give it far more than its share under load.
+   */
   #choose<C extends Candidate>(candidates: readonly C[]): C {
     const { length } = candidates
     if (length === 1) return candidates[0]!
@@ -92,9 +95,9 @@ export class LoadBalancer implements InstanceGroup {
     const winner = cheaper(candidates[first]!, candidates[second]!, usesLatency)
     if (isLocal(winner)) return winner
     const locals = candidates.filter(isLocal)
-    return locals.length === 0
-      ? winner
-      : cheaper(winner, locals[this.#randomIndex(locals.length)]!, usesLatency)
+    if (locals.length === 0) return winner
+    const local = locals[this.#randomIndex(locals.length)]!
+    return costRatio(winner, local, usesLatency) > SLACK_FACTOR ? local : winner
   }
 
   #randomIndex(length: number): number {
@@ -109,6 +112,14 @@ function withoutEjected<C extends Candidate>(candidates: readonly C[], nowMs: nu
 }
 
 function cheaper<C extends Candidate>(a: C, b: C, usesLatency: boolean): C {
+  const ratio = costRatio(a, b, usesLatency)
+  if (ratio > SLACK_FACTOR) return b
+  if (ratio < 1 / SLACK_FACTOR) return a
+  return a.load!.lastSelection <= b.load!.lastSelection ? a : b
+}
+
+/** Returns the cost of sending a query to `a`, divided by that of sending it to `b`. */
+function costRatio(a: Candidate, b: Candidate, usesLatency: boolean): number {
   const aMs = a.load!.latencyMs
   const bMs = b.load!.latencyMs
   // A new instance is assumed to be as fast as its competitor.
@@ -116,10 +127,7 @@ function cheaper<C extends Candidate>(a: C, b: C, usesLatency: boolean): C {
     usesLatency && aMs !== undefined && bMs !== undefined && Math.abs(aMs - bMs) > SLACK_MS
       ? (aMs + SLACK_MS) / (bMs + SLACK_MS)
       : 1
-  const ratio = (latencyRatio * cost(a)) / cost(b)
-  if (ratio > SLACK_FACTOR) return b
-  if (ratio < 1 / SLACK_FACTOR) return a
-  return a.load!.lastSelection <= b.load!.lastSelection ? a : b
+  return (latencyRatio * cost(a)) / cost(b)
 }
 
 /**

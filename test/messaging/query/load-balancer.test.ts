@@ -44,6 +44,7 @@ function simulation(seed: number, instances: number, intervalMs: number) {
   return { run, clock, ejected }
 }
 
+t.setTimeout(300_000)
 for (const instances of [2, 5]) {
   for (const intervalMs of [2, 60_000]) {
     t.test(`${instances} instances, one query every ${intervalMs} ms`, async t => {

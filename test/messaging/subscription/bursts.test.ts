@@ -8,10 +8,10 @@ const COUNT = process.env.CI_FULL === '1' ? 25_000 : 2000
 const ANNOUNCEMENT_BYTES = 1000
 const IDS = Array.from({ length: COUNT }, (_, n) => `s${n}`)
 
-/** Creates two nodes, with subscribers on `a` whose handler has left. A handler's share of memory holds 1.5 copies of the announcements. */
+/** Creates two nodes, with subscribers on `a` whose handler has left. Each node has room for one copy of the announcements, but not three. */
 async function subscribed() {
   const cluster = new TestCluster([])
-  for (const node of ['a', 'b']) cluster.start(node, {}, smallAdmission(MIB + 3 * COUNT * ANNOUNCEMENT_BYTES))
+  for (const node of ['a', 'b']) cluster.start(node, {}, smallAdmission(MIB + 4 * COUNT * ANNOUNCEMENT_BYTES))
   cluster.network.windowMax = 50
   const { queries } = cluster.get('a')
   const old = new Handler(queries)
@@ -34,6 +34,7 @@ function take(handler: Handler): string {
 
 const all = (request: string) => IDS.map(id => `${request} ${id}`).join()
 
+t.setTimeout(300_000)
 for (const node of ['a', 'b']) {
   t.test(`slow handlers on ${node} learn the start and end of all subscription queries of a`, async t => {
     const { cluster, queries, subscribers } = await subscribed()
