@@ -15,8 +15,8 @@ export class ConnectionShares {
   ) {}
 
   /**
-   * Charges the connection to the owner of one of its calls, unless it is charged already or the owner has used up its share. Returns whether
-   * it is charged now.
+   * Charges the connection to the owner of one of its calls, unless it is charged already or the owner has used up its share. Returns
+   * whether it is charged now.
    */
   claim(socket: Socket, owner: Owner): boolean {
     if (this.#claimed.has(socket)) return true

@@ -23,8 +23,8 @@ export interface RemoteLink {
   /** Maximum number of messages queued for the node. Commands and queries are counted separately; see `PermitQueue`. */
   readonly waitingMax: number
   /**
-   * The memory of the node's handlers and their registrations. They are never refused, because all nodes must select from the same handlers.
-   * Their own node has admitted them, and it counts the handlers of all other nodes too.
+   * The memory of the node's handlers and their registrations. They are never refused, because all nodes must select from the same
+   * handlers. Their own node has admitted them, and it counts the handlers of all other nodes too.
    */
   readonly memory: Reservation
   close(reason: string): void

@@ -83,7 +83,7 @@ export class SubscriptionFeed {
     else this.#enqueue({ id, bytes: ENTRY_BYTES + message.length, message })
   }
 
-  /** Ends an announced subscription query. Behind a backlog, only its id is sent, so that a mass unsubscribe does not retain every request. */
+  /** Ends an announced subscription query. Behind a backlog, only its id is sent, so that not every request is retained. */
   unsubscribe(id: string, message?: Buffer): void {
     if (this.#isClosed) return
     this.#countLink(-1)

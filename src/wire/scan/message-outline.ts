@@ -47,7 +47,7 @@ export class MessageOutline {
     return Buffer.concat([...this.#outer.values(), inner])
   }
 
-  /** Reads the field at `start`, or only its header if its value is skipped. Returns the next offset, or `start` if more bytes are needed. */
+  /** Reads the field at `start`, or only its header if its value is skipped. Returns the next offset, or `start` if it is cut off. */
   #readField(bytes: Buffer, start: number): number {
     const tag = this.#readVarint(bytes, start)
     if (tag === undefined) return start

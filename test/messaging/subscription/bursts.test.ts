@@ -8,7 +8,7 @@ const COUNT = process.env.CI_FULL === '1' ? 25_000 : 2000
 const ANNOUNCEMENT_BYTES = 1000
 const IDS = Array.from({ length: COUNT }, (_, n) => `s${n}`)
 
-/** Creates two nodes, with subscribers on `a` whose handler has left. Each node has room for one copy of the announcements, but not three. */
+/** Creates two nodes, with subscribers on `a` whose handler has left. The handlers cannot afford three copies of each request. */
 async function subscribed() {
   const cluster = new TestCluster([])
   for (const node of ['a', 'b']) cluster.start(node, {}, smallAdmission(MIB + 4 * COUNT * ANNOUNCEMENT_BYTES))
