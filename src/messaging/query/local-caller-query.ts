@@ -216,7 +216,7 @@ export class LocalCallerQuery extends RunningQuery {
   }
 
   #terminateSlowCaller(): void {
-    const message = `Query ${this.head.query} was cancelled, because the caller is not reading the responses. ${this.#output.out.memory.refuse(0)}`
+    const message = `Query ${this.head.query} was cancelled, because the caller is not reading the responses. ${this.#output.refuse()}`
     this.#owner.failed(this.head, { code: 'AXONIQ-1900', message })
     this.terminate(new ServerError('AXONIQ-1900', message))
   }

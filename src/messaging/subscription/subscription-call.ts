@@ -89,10 +89,7 @@ export class SubscriptionCall implements Subscriber {
       return false
     }
     if (this.output.isFull) {
-      this.#terminateSlowSubscriber(
-        'AXONIQ-1900',
-        `it is not reading its responses. ${this.memory.refuse(0)}`
-      )
+      this.#terminateSlowSubscriber('AXONIQ-1900', `it is not reading its responses. ${this.output.refuse()}`)
       return false
     }
     this.#permits--

@@ -362,7 +362,7 @@ t.test('flow control', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
-    caller.memory = smallAdmission(MIB).memory.reserve(testOwner())
+    caller.memory = smallAdmission(8 * MIB).memory.reserve(testOwner())
     queries.query('default', queryRequest({ id: 'q1' }), caller)
     caller.hasBackpressure = true
     for (let n = 0; n < 1000; n++) handler.respond('q1', 'x'.repeat(1000))

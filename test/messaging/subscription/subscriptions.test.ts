@@ -152,7 +152,7 @@ t.test('updates of a subscription query', async t => {
 
   t.test('end the call of a subscriber that has permits but does not read', async t => {
     const { handler, subscriber } = subscribed({}, 1_000_000)
-    subscriber.memory = smallAdmission(MIB).memory.reserve(testOwner())
+    subscriber.memory = smallAdmission(8 * MIB).memory.reserve(testOwner())
     subscriber.hasBackpressure = true
     for (let n = 0; n < 1000; n++) handler.update('s1', 'x'.repeat(1000))
     t.ok(subscriber.written.reduce((sum, { length }) => sum + length, 0) < MIB / 2 + 1100)
