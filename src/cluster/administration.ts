@@ -70,8 +70,8 @@ export interface Administration {
 
   /** Bootstraps a single-node cluster with `contexts`. The names also listed in `dcbContexts` become DCB contexts. Idempotent. */
   initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
-  /** Joins this node to a cluster. Resolves once it has been admitted. */
-  join(request: JoinOptions): Promise<void>
+  /** Joins this node to a cluster. Resolves once it has been admitted. Joins run in turn, and `signal` cancels one that has not started. */
+  join(request: JoinOptions, signal?: AbortSignal): Promise<void>
   /** Removes a node from every group, and then from the cluster. */
   removeNode(name: string): Promise<void>
 

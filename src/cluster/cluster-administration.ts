@@ -108,8 +108,11 @@ export class ClusterAdministration implements Administration {
     })
   }
 
-  join(request: JoinOptions): Promise<void> {
-    return this.#initialisation.run(() => this.options.cluster.joiner.join(request))
+  join(request: JoinOptions, signal?: AbortSignal): Promise<void> {
+    return this.#initialisation.run(async () => {
+      signal?.throwIfAborted()
+      await this.options.cluster.joiner.join(request)
+    })
   }
 
   removeNode(name: string): Promise<void> {

@@ -97,6 +97,11 @@ t.test('an invalid join is rejected before anything changes', async t => {
   const host = 'no-such-host'
   const request = { first: { host, port: 8224 }, contexts: 'all' } as const
   await t.rejects(fresh.administration.join(request), { code: 'AXONIQ-2501', message: /no-such-host/ })
+  await t.rejects(
+    fresh.administration.join(request, AbortSignal.abort()),
+    { name: 'AbortError' },
+    'an abandoned join does not start'
+  )
   t.equal(a!.cluster.admin.metadata.snapshot(), before)
   t.equal(fresh.administration.isInitialised, false)
 })

@@ -65,14 +65,15 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
         ...CHANGE_ERRORS
       ],
       async handle({
-        body: { internalHostName, internalGrpcPort: port = DEFAULT_INTERNAL_PORT, context = '', noContexts }
+        body: { internalHostName, internalGrpcPort: port = DEFAULT_INTERNAL_PORT, context = '', noContexts },
+        signal
       }) {
         const host = stripIpv6Brackets(internalHostName)
         const names = [...new Set(context.split(',').map(name => name.trim()))].filter(name => name !== '')
         if (noContexts && names.length > 0)
           throw new BadRequest("'context' and 'noContexts' are mutually exclusive")
         const contexts = noContexts || names.length > 0 ? names : 'all'
-        await administration.join({ first: { host, port }, contexts })
+        await administration.join({ first: { host, port }, contexts }, signal)
         return acceptedResponse(
           `Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`
         )
