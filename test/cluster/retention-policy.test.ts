@@ -115,3 +115,10 @@ t.test('a member is needed until other members have its old events', async t => 
   for (const [name, role, holdings, expected] of cases)
     t.equal(mayHoldLastCopy(member(9, role), { desired, revision: 5, inventories: holdings }), expected, name)
 })
+
+t.test('the properties of a context have a total size limit, and larger ones can still shrink', async t => {
+  const text = (length: number) => 'x'.repeat(length)
+  t.doesNotThrow(() => checkProperties({ a: text(40_000) }))
+  t.throws(() => checkProperties({ b: text(40_000) }, { a: text(40_000) }), /at most 65536 characters/)
+  t.doesNotThrow(() => checkProperties({ b: '' }, { a: text(100_000), b: 'old' }))
+})

@@ -38,11 +38,24 @@ export interface RetentionPolicy {
   readonly ignoresDeleted: boolean
 }
 
+/** Every node keeps the properties of all contexts in memory, and a context's own administrator may set them. */
+const CHARACTERS_MAX = 64 * 1024
+
+const characters = (properties: Properties) =>
+  Object.entries(properties).reduce((sum, [key, value]) => sum + key.length + value.length, 0)
+
 /**
- * Validates a change to a context's properties. Throws AXONIQ-2311 if a known property has an invalid value, or if deletion is enabled with
- * a retention time that has no unit. An empty value unsets a property. `stored` holds the properties before the change.
+ * Validates a change to a context's properties. Throws AXONIQ-2311 if a known property has an invalid value, if deletion is enabled with
+ * a retention time that has no unit, or if the properties would grow too large. An empty value unsets a property. `stored` holds the
+ * properties before the change.
  */
 export function checkProperties(properties: Properties, stored: Properties = {}): void {
+  const merged = { ...stored, ...properties }
+  if (characters(merged) > Math.max(CHARACTERS_MAX, characters(stored)))
+    throw new ServerError(
+      'AXONIQ-2311',
+      `Nothing was changed: the names and values of a context's properties may have at most ${CHARACTERS_MAX} characters in total. Shorten or unset some`
+    )
   for (const [key, value] of Object.entries(properties)) {
     const format = FORMATS.get(key)
     if (format === undefined || value === '' || format.parse(value) !== undefined) continue
@@ -51,7 +64,6 @@ export function checkProperties(properties: Properties, stored: Properties = {})
       `Nothing was changed: the property ${key} must be ${format.expected}, not "${value}"`
     )
   }
-  const merged = { ...stored, ...properties }
   const configError =
     RETENTION_TIME_PROPERTY in properties || DELETES_LAST_COPY_PROPERTY in properties
       ? deletionConfigError(merged)
