@@ -11,7 +11,7 @@ await t.test(
   'no method or route lets one tenant exhaust the node',
   { skip: process.platform !== 'linux' && 'needs /proc' },
   async t => {
-    // The short form always takes the same sample, so that its result depends on the code alone.
+    // The short form always takes the same sample. Otherwise a change could fail because of a cost that it did not introduce.
     const random = isFullRun || process.env.HOSTILE_SEED ? Random.seeded() : new Random(1)
     t.comment(`HOSTILE_SEED=${random.seed}`)
     const { targets, attacks, bystanderRounds, findings } = await fuzzCosts({

@@ -32,6 +32,7 @@ const FLOOD_STALL_MS_MAX = 1000
 const STALL_ATTEMPTS = 5
 /** A flood is first sent at the size for this memory limit. It is sent at full size only if the trial reaches one of the thresholds. */
 const TRIAL = { memoryBytesMax: 32 * MIB, liveBytes: 16 * MIB, unchargedBytes: 8 * MIB, stallMs: 400 }
+const SMALLEST_FLOOD: FloodSize = { calls: 1, bytes: MIB, durationMs: 500 }
 /** The resident memory that the process may have beyond `myelin.admission.memory-max`. With the default, the total is 1 GB. */
 const OVERHEAD_BYTES_MAX = 512 * MIB
 /** Live memory that a flood may add without being charged for it, such as caches and writes that await a checkpoint. */
@@ -155,6 +156,10 @@ class Fuzzer {
   ): Promise<void> {
     const isFlood = attack.kind === 'flood'
     const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : REQUEST_STALL_MS_MAX
+    // A padded request may be invalid in a way that no other attack is.
+    if (isFlood)
+      for (const outcome of (await this.#measureRequest(attack, SMALLEST_FLOOD)).outcomes)
+        expected.add(outcome)
     let stallMs = Number.POSITIVE_INFINITY
     for (
       let attempt = 0;

@@ -120,7 +120,10 @@ class GrpcTarget implements Target {
     const { input, methodKind } = this.#method
     if (methodKind === 'unary' || methodKind === 'server_streaming') return
     for (const kind of input.oneofs[0]?.fields ?? [undefined]) {
-      const paths = textPaths(input).filter(([field]) => field!.oneof === undefined || field === kind)
+      // An append may have only one condition.
+      const paths = textPaths(input).filter(
+        ([field]) => field!.name !== 'condition' && (field!.oneof === undefined || field === kind)
+      )
       const name = kind === undefined ? 'messages' : `${nameOf([kind])} messages`
       const distinct = (length: number) => {
         const marker = '########'.padEnd(length, 'x')
