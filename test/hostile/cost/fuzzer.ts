@@ -39,8 +39,9 @@ const OVERHEAD_BYTES_MAX = 512 * MIB
 const UNCHARGED_BYTES_MAX = 128 * MIB
 /** The charge for the bystander's calls and for the request for the metrics varies by less than this. */
 const IDLE_TOLERANCE_BYTES = 128 * 1024
-const RELEASE_TIMEOUT_MS = 30_000
-const ATTACK_TIMEOUT_MS = 180_000
+/** If a flood's connection is lost in the middle of an HTTP body, the node may notice only when the request times out after a minute. */
+const RELEASE_TIMEOUT_MS = 75_000
+const ATTACK_TIMEOUT_MS = 300_000
 /** How a call of a flood may end, apart from the way in which it ends when it is alone. An eviction closes the connection. */
 const OUTCOMES_UNDER_LOAD = ['OK', 'AXONIQ-1900', 'HTTP 429', 'closed']
 /** A flood of messages on one stream may also exceed the limits of a message or a transaction. */
