@@ -111,14 +111,32 @@ async function* sourceFromSnapshot(
 ): AsyncGenerator<Buffer[]> {
   const { reads } = store.feature(dcbFeature)
   const { criteria } = reads.decodeSelection(request, 'fromSnapshot')
-  const last = await store.feature(keyedSnapshotFeature).last(readSnapshotRequest(request).key)
-  if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
-  const from = last === undefined ? 0 : Number(last.sequence) + 1
+  const from = yield* lastSnapshot(store, readSnapshotRequest(request).key)
   // No read barrier is needed here, because the snapshot read above has already passed one.
   const head = store.lastToken() + 1
   for await (const events of reads.source({ from, criteria }, head, call))
     yield encodeSequenced(events, SnapshottedField.event)
   yield [encodeInt64Fields([head], SnapshottedField.marker)]
+}
+
+/**
+ * Yields the last snapshot, if there is one, and returns the position of the next event. A suspended generator keeps its variables alive, so
+ * none of them may hold the stored snapshot: only the response is charged.
+ */
+async function* lastSnapshot(store: ContextStore, key: Buffer): AsyncGenerator<Buffer[], number> {
+  const last = await store
+    .feature(keyedSnapshotFeature)
+    .last(key)
+    .then(
+      found =>
+        found && {
+          next: Number(found.sequence) + 1,
+          response: wrapMessage(SnapshottedField.snapshot, found.snapshot)
+        }
+    )
+  if (last === undefined) return 0
+  yield [last.response]
+  return last.next
 }
 
 /** Serves DcbEventStore.Stream until the client disconnects or the store aborts the stream. */
