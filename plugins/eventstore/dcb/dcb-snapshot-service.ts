@@ -50,8 +50,9 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
 
 async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
   const { key, second: from, third: to } = readSnapshotRequest(request)
-  for await (const snapshot of store.feature(keyedSnapshotFeature).list(key, from, to))
-    yield [encodeSnapshotResponse(key, snapshot)]
+  yield* store
+    .feature(keyedSnapshotFeature)
+    .list(key, from, to, snapshot => [encodeSnapshotResponse(key, snapshot)])
 }
 
 async function last(store: ContextStore, request: Buffer): Promise<Buffer> {

@@ -74,7 +74,8 @@ export function readEventQuery(message: Buffer, termsMax = Number.POSITIVE_INFIN
 
 /** Like `readEventQuery`, for a message from a client. It is validated first, so that unknown and repeated fields cost little. */
 export function readClientQuery(message: Buffer, schema: MessageSchema, termsMax: number): EventQuery {
-  validateMessageWithList(message, schema, message.length)
+  // Each term is an entry, and may have a criterion of its own.
+  validateMessageWithList(message, schema, 2 * termsMax)
   return readEventQuery(message, termsMax)
 }
 

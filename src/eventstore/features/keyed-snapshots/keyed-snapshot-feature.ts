@@ -48,16 +48,23 @@ export class KeyedSnapshotApi {
   }
 
   /** Yields the snapshots with `from` ≤ sequence < `to` in descending order (List). Reads one at a time, because any may be large. */
-  async *list(key: Buffer, from: bigint, to: bigint): AsyncGenerator<KeyedSnapshot> {
-    const newest = await this.last(key)
-    if (newest === undefined) return
-    if (from <= newest.sequence && newest.sequence < to) yield newest
-    for (let below = newest.sequence < to ? newest.sequence : to; from < below; ) {
-      const range = { from, to: below, limit: 1 }
-      const [older] = await this.state.read(state => state.older(hashSnapshotKey(key), range))
-      if (older === undefined) return
-      yield older
-      below = older.sequence
+  async *list<T = KeyedSnapshot>(
+    key: Buffer,
+    from: bigint,
+    to: bigint,
+    /** Converts each snapshot. A suspended generator keeps its variables alive, so a caller that converted it later would hold two copies. */
+    convert = (snapshot: KeyedSnapshot) => snapshot as T
+  ): AsyncGenerator<T> {
+    const converted = (found: KeyedSnapshot | undefined) =>
+      found && { sequence: found.sequence, value: convert(found) }
+    let next = await this.last(key).then(converted)
+    while (next !== undefined) {
+      if (from <= next.sequence && next.sequence < to) yield next.value
+      const range = { from, to: next.sequence < to ? next.sequence : to, limit: 1 }
+      if (range.to <= from) return
+      next = await this.state
+        .read(state => state.older(hashSnapshotKey(key), range))
+        .then(([older]) => converted(older))
     }
   }
 
