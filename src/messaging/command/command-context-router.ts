@@ -116,7 +116,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
 
   /** Handles the loss of a stream or a peer link: reroutes the queued commands in order, then fails the delivered commands. */
   closeQueue(queue: PermitQueue<PendingCommand>, reason: string): void {
-    for (const pending of queue.drain()) this.#reroute(pending)
+    this.#rerouteAll(queue)
     for (const pending of [...this.pending.values()].filter(({ handler }) => handler?.queue === queue)) {
       const message = `The connection to handler ${pending.handler?.clientId} was lost (${reason}). The handler may or may not have handled ${pending.head.name}.`
       this.#fail(pending, { code: 'AXONIQ-4001', message })
@@ -150,7 +150,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   }
 
   protected rerouteQueued({ queue }: CommandHandler): void {
-    for (const pending of queue.drain()) this.#reroute(pending)
+    this.#rerouteAll(queue)
   }
 
   protected releaseMessages({ queue }: CommandHandlerStream, reason: string): void {
@@ -216,6 +216,16 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     const outcome = handler.queue.offer(pending, pending.head.priority)
     if (outcome === 'queued') pending.command = retainableSlice(pending.command)
     return outcome !== 'rejected' || this.#fail(pending, queueFullFailure(pending.head.name, handler))
+  }
+
+  /** Reroutes the commands of a queue in order. That may take several ticks, because selecting among thousands of handlers is slow. */
+  #rerouteAll(queue: PermitQueue<PendingCommand>): void {
+    const queued = queue.drain()
+    if (queued.length === 0) return
+    for (const pending of queued) pending.handler = undefined
+    this.shared.scheduler.forEach(this.name, queued, pending => {
+      if (this.pending.get(pending.head.messageIdentifier) === pending) this.#reroute(pending)
+    })
   }
 
   /** Reroutes a command whose handler has gone away. A command that another node forwarded is sent back to that node for rerouting. */

@@ -89,7 +89,7 @@ export abstract class Handler {
   sentSinceResponse = 0
   /** The result names of each registration. A command has one, which is empty. */
   readonly #resultNames = new Map<string, readonly string[]>()
-  /** An empty reservation in the account of the queue. Forking it saves looking up that account for each message. */
+  /** A reservation in the account of the queue. Forking it saves looking up that account for each message. */
   #queueMemory: Reservation | undefined
 
   get kind(): MessageKind {
@@ -106,8 +106,13 @@ export abstract class Handler {
 
   /** Opens the reservation for a message that is queued for this handler or awaits its response. */
   reserve(): Reservation {
+    return this.queueMemory.fork()
+  }
+
+  /** The reservation for queued instructions that belong to no message. It closes when the handler is gone. */
+  get queueMemory(): Reservation {
     this.#queueMemory ??= this.owner.reserve(`${this.streamId} (${this.kind} queue)`)
-    return this.#queueMemory.fork()
+    return this.#queueMemory
   }
 
   handles(name: string): boolean {

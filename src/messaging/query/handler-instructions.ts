@@ -35,12 +35,17 @@ export function encodeQueryForHandler(
   )
 }
 
-/** Tells a handler to stop processing a query. */
+/** Estimated memory of a queued cancellation, apart from its id. */
+const CANCEL_BYTES = 128
+
+/** Tells a handler to stop processing a query. It outlives the query, so it is charged separately until it is sent. */
 export class CancelInstruction implements QueuedInstruction {
   constructor(
     readonly handler: QueryHandler,
     private readonly requestId: string
-  ) {}
+  ) {
+    handler.queueMemory.charge(this.#bytes)
+  }
 
   isObsolete(): boolean {
     return false
@@ -50,7 +55,14 @@ export class CancelInstruction implements QueuedInstruction {
     return wrapMessage(FIELDS.queryCancel, reference(this.requestId))
   }
 
-  sent(): void {}
+  /** Must also be called if the queue rejects the instruction. */
+  sent(): void {
+    this.handler.queueMemory.release(this.#bytes)
+  }
+
+  get #bytes(): number {
+    return CANCEL_BYTES + 2 * this.requestId.length
+  }
 }
 
 /** Allows a handler to send more responses. While this instruction waits in the queue, further grants are added to it. */

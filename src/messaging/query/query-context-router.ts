@@ -23,6 +23,8 @@ export class QueryContextRouter
   readonly subscriptions: Subscriptions
   /** Queries and initial-result requests that are waiting for a handler to register. */
   readonly awaited: HandlerWaitQueue<LocalCallerQuery | SubscriptionQuery>
+  /** The handlers whose queued queries are being rerouted. */
+  readonly #rerouting = new Set<QueryHandler>()
 
   constructor(
     name: string,
@@ -71,18 +73,28 @@ export class QueryContextRouter
     this.awaited.handlerRegistered(name)
   }
 
-  protected rerouteQueued({ tasks }: QueryHandler): void {
-    for (const task of [...tasks]) if (task.isWaiting) task.returned()
+  /** A query that is queued while an earlier call is still at work is rerouted by a later call, or when the stream closes. */
+  protected rerouteQueued(handler: QueryHandler): void {
+    if (handler.tasks.size === 0 || this.#rerouting.has(handler)) return
+    this.#rerouting.add(handler)
+    this.shared.scheduler.forEach(this.name, this.#rerouteInSteps(handler))
   }
 
   protected releaseMessages(stream: QueryHandlerStream, reason: string): void {
     stream.queue.drain()
     const tasks = [...stream.tasks]
     stream.tasks.clear()
-    for (const task of tasks) {
-      if (task.isWaiting && stream.isMoving) task.returned()
+    const { isMoving } = stream
+    // This may take several ticks, because selecting among thousands of instances is slow.
+    this.shared.scheduler.forEach(this.name, tasks, task => {
+      if (task.isWaiting && isMoving) task.returned()
       else task.handlerLost(reason)
-    }
+    })
     this.subscriptions.handlerClosed(stream, reason)
+  }
+
+  *#rerouteInSteps(handler: QueryHandler): Iterable<void> {
+    for (const task of [...handler.tasks]) if (task.isWaiting) yield task.returned()
+    this.#rerouting.delete(handler)
   }
 }

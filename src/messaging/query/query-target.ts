@@ -103,12 +103,14 @@ export class QueryTarget implements QueuedInstruction, AssignedQuery {
     const wasDelivered = this.#state === 'delivered'
     this.finish()
     const { stream } = this.registration
-    if (!wasDelivered) stream.queue.remove(this)
-    else if (
-      stream.queue.offer(new CancelInstruction(stream, this.query.id), INSTRUCTION_PRIORITY) === 'rejected'
-    ) {
-      stream.droppedCancellations++
+    if (!wasDelivered) {
+      stream.queue.remove(this)
+      return
     }
+    const instruction = new CancelInstruction(stream, this.query.id)
+    if (stream.queue.offer(instruction, INSTRUCTION_PRIORITY) !== 'rejected') return
+    instruction.sent()
+    stream.droppedCancellations++
   }
 
   isObsolete(): boolean {

@@ -126,3 +126,19 @@ t.test('statistics do not retain huge names', async t => {
   counts.get(LARGE)
   t.same([[...timers.values()].length, [...counts.entries()].length], [0, 0])
 })
+
+t.test('cancellations that wait for permits are charged to their handler', async t => {
+  const admission = smallAdmission(64 * MIB)
+  const { queries } = queriesWith({}, admission)
+  const { stream } = new Handler(queries, { permits: 100 })
+  const idleBytes = admission.memory.used
+  const running = Array.from({ length: 40 }, (_, i) =>
+    queries.query('default', queryRequest({ id: `${i}`.padEnd(1000) }), new Caller())
+  )
+  stream.queue.hold(true)
+  for (const query of running) query?.cancel()
+  t.ok(admission.memory.used > idleBytes + 40 * 2000)
+  stream.queue.hold(false)
+  stream.addPermits('', 100)
+  t.equal(admission.memory.used, idleBytes)
+})
