@@ -36,7 +36,7 @@ groups:
           summary: "Only {{ $value | humanizePercentage }} of {{ $labels.path }} is free on {{ $labels.axonserver }}"
           runbook: "docs/how-to/handle-a-failing-volume.md#free-a-full-disk"
       - alert: MyelinCriticalFinding
-        expr: max by (job, kind, node) (myelin_status_finding{severity="critical", kind!~"noMajority|copiesLost|disksFull"})
+        expr: max by (job, kind, node) (myelin_status_finding{severity="critical", kind!~"noMajority|copiesLost|disksFull|quotaReached"})
         for: 1m
         labels:
           severity: critical
@@ -44,7 +44,7 @@ groups:
           summary: "myelin status reports {{ $labels.kind }} {{ $labels.node }}"
           runbook: "docs/reference/findings.md#{{ $labels.kind | toLower }}"
       - alert: MyelinWarningFinding
-        expr: max by (job, kind, node) (myelin_status_finding{severity="warning", kind!="disksFull"})
+        expr: max by (job, kind, node) (myelin_status_finding{severity="warning", kind!~"disksFull|quotaNearlyReached"})
         for: 5m
         labels:
           severity: warning
@@ -78,6 +78,22 @@ groups:
 
   - name: myelin-applications
     rules:
+      - alert: MyelinQuotaReached
+        expr: max by (job, context) (myelin_status_finding{kind="quotaReached"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Context {{ $labels.context }} has reached its storage quota, and rejects appends"
+          runbook: "docs/how-to/isolate-tenants.md#monitor-the-quota"
+      - alert: MyelinQuotaNearlyReached
+        expr: max by (job, context) (myelin_status_finding{kind="quotaNearlyReached"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Context {{ $labels.context }} uses at least 90% of its storage quota"
+          runbook: "docs/how-to/isolate-tenants.md#monitor-the-quota"
       - alert: MyelinMessagesFailing
         expr: sum by (job, context, name, reason) (rate(myelin_messages_failed_total[5m])) > 0
         for: 10m

@@ -73,6 +73,12 @@ t.test('Prometheus monitors three nodes with the shipped files', { skip, timeout
       async () => (await fetch(`${url}/v1/applications`, { method: 'POST', headers, body })).ok
     )
   }
+  const setQuota = (quota: string) =>
+    until(`the quota is ${quota}`, async () => {
+      const body = JSON.stringify({ 'storage.quota': quota })
+      return (await fetch(`${url}/v1/context/${CONTEXT}`, { method: 'PATCH', headers, body })).ok
+    })
+  await setQuota('1GB')
   const targets = actuatorPorts.map(port => `localhost:${port}`)
   const query = await startPrometheus(t, targets, TOKENS.monitor)
   const hasData = async (expr: string) => (await query(expr)).some(({ value }) => value[1] !== 'NaN')
@@ -141,6 +147,18 @@ t.test('Prometheus monitors three nodes with the shipped files', { skip, timeout
     }
   })
   await stopLoad()
+
+  await t.test('a storage quota raises its own alerts, which name the context', async t => {
+    await setQuota('1KB')
+    await fires('MyelinQuotaReached', `context="${CONTEXT}"`)
+    t.notOk(await hasData(alert('MyelinCriticalFinding')), 'there is no second alert')
+    const [used] = await query(`max(myelin_context_storage_used_bytes{context="${CONTEXT}"})`)
+    await setQuota(String(Math.ceil(Number(used!.value[1]) * 1.05)))
+    await fires('MyelinQuotaNearlyReached', `context="${CONTEXT}"`)
+    await setQuota('1GB')
+    for (const name of ['MyelinQuotaReached', 'MyelinQuotaNearlyReached']) await resolves(name)
+  })
+
   const faults = alert('').replace(
     'alertname=""',
     'alertname=~"Myelin(NodeDown|QuorumLost|DiskFull|ReplicasMissing)"'

@@ -1,6 +1,13 @@
 import t from 'tap'
 import { CLUSTER_FINDING_KINDS, PROBLEM_KINDS } from '../../src/kernel/index.js'
-import { alertRules, documentedMetrics, metricOf, panelQueries, readShipped } from './shipped-files.js'
+import {
+  alertRules,
+  dashboardPanels,
+  documentedMetrics,
+  metricOf,
+  panelQueries,
+  readShipped
+} from './shipped-files.js'
 
 const KINDS = Object.keys({ ...CLUSTER_FINDING_KINDS, ...PROBLEM_KINDS })
 
@@ -22,6 +29,34 @@ t.test('every alert links to a page and a heading of the manual', async t => {
     }
   }
 })
+
+t.test(
+  'every panel has a data source, a unit, legends that name its labels, and a place of its own',
+  async t => {
+    const cells = new Set<string>()
+    const panels = dashboardPanels()
+    t.equal(new Set(panels.map(({ id }) => id)).size, panels.length)
+    for (const { title, type, gridPos, datasource, fieldConfig, targets = [] } of panels) {
+      const { x, y, w, h } = gridPos
+      const before = cells.size
+      for (let i = 0; i < w * h; i++) cells.add(`${x + (i % w)} ${y + Math.floor(i / w)}`)
+      t.ok(x + w <= 24 && cells.size === before + w * h, `${title} fits`)
+      if (type === 'row') continue
+      t.match(
+        { datasource, ...fieldConfig.defaults },
+        { datasource: { uid: /^\$\{datasource\}$/ }, unit: String },
+        title
+      )
+      for (const { expr, legendFormat = '', instant } of targets) {
+        // Over a range, a stat panel would keep showing the last value after all nodes have stopped.
+        t.ok(type === 'stat' ? instant : legendFormat !== '', `${title} is current, or has a legend`)
+        const kept = /by \(([^)]*)\)/.exec(expr)?.[1]?.split(', ')
+        for (const [, label] of legendFormat.matchAll(/\{\{(\w+)\}\}/g))
+          t.ok(kept?.includes(label!) ?? true, `${title} keeps ${label}`)
+      }
+    }
+  }
+)
 
 t.test('the alerts and panels use only metrics and kinds of finding that exist', async t => {
   const known = documentedMetrics()

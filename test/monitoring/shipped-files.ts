@@ -20,11 +20,22 @@ export function alertRules(): AlertRule[] {
   return groups.flatMap(({ rules }) => rules)
 }
 
+interface Panel {
+  readonly id: number
+  readonly type: string
+  readonly title: string
+  readonly gridPos: Readonly<Record<'x' | 'y' | 'w' | 'h', number>>
+  readonly datasource?: object
+  readonly fieldConfig: { readonly defaults: object }
+  readonly targets?: readonly { expr: string; legendFormat?: string; instant?: boolean }[]
+}
+
+export function dashboardPanels(): Panel[] {
+  return JSON.parse(readShipped('deploy/monitoring/grafana-dashboard.json')).panels
+}
+
 export function panelQueries(): { title: string; expr: string }[] {
-  const { panels } = JSON.parse(readShipped('deploy/monitoring/grafana-dashboard.json')) as {
-    panels: { title: string; targets?: { expr: string }[] }[]
-  }
-  return panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })))
+  return dashboardPanels().flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })))
 }
 
 /** Returns the type and the labels of each metric in the reference, by its Prometheus name. */
