@@ -14,6 +14,8 @@ type Marker =
   | 'provisional'
   /** Split brain: this node bootstrapped the cluster although it is a member of another cluster. */
   | 'split'
+  /** A hold period of deletion by age has not ended yet. In place of a cluster id, the file name has the period and its start time. */
+  | 'holding'
 
 /** Empty files named `<marker>.<cluster id>` that record a cluster's state across restarts. Each applies only to the named cluster. */
 export class MarkerFiles {
@@ -30,6 +32,12 @@ export class MarkerFiles {
     return this.fs.exists(this.pathOf(marker, cluster))
   }
 
+  /** Returns the ids for which a marker exists. */
+  async list(marker: Marker): Promise<string[]> {
+    const names = (await this.fs.list(this.directory)).filter(name => name.startsWith(`${marker}.`))
+    return names.map(name => decodeURIComponent(name.slice(marker.length + 1)))
+  }
+
   /** Creates a marker durably. Does nothing if it already exists. */
   async set(marker: Marker, cluster: string): Promise<void> {
     if (await this.has(marker, cluster)) return
@@ -38,7 +46,9 @@ export class MarkerFiles {
     await this.fs.syncDirectory(this.directory)
   }
 
-  remove(marker: Marker, cluster: string): Promise<void> {
-    return this.fs.remove(this.pathOf(marker, cluster))
+  /** Removes a marker durably. */
+  async remove(marker: Marker, cluster: string): Promise<void> {
+    await this.fs.remove(this.pathOf(marker, cluster))
+    await this.fs.syncDirectory(this.directory)
   }
 }

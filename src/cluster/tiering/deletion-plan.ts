@@ -3,7 +3,7 @@ import { CLOCK_TOLERANCE_MS } from './clock-quorum.js'
 import type { ClusterTime } from './cluster-clock.js'
 
 /** The clocks and the policy must be stable for a while before events are watermarked or deleted. This is the upper limit on that wait. */
-const STABILITY_WINDOW_MS_MAX = 60 * 60_000
+export const STABILITY_WINDOW_MS_MAX = 60 * 60_000
 /** Sealing the active segment four times per retention period means that an event outlives its retention time by at most 25%. */
 const SEALS_PER_RETENTION_TIME = 4
 

@@ -24,6 +24,8 @@ export interface DeletionRoundInput {
   readonly policy: RetentionPolicy
   /** How long ago this node first observed the policy, measured on its monotonic clock. */
   readonly policyAgeMs: number
+  /** Set while restarts of this node keep its hold period from ending. Explains that to the operator. */
+  readonly interruption: string | undefined
   readonly clusterClock: ClusterClock
 }
 
@@ -45,7 +47,7 @@ export class DeletionRound {
 
   /** Runs the round. Rejects only with `DeletionSuspendedError`. */
   async run(): Promise<void> {
-    const { policy, replica } = this.input
+    const { policy, replica, interruption } = this.input
     try {
       await this.#takeSteps()
     } catch (cause) {
@@ -56,6 +58,10 @@ export class DeletionRound {
       )
     }
     if (policy.configError !== undefined) throw new DeletionSuspendedError(policy.configError)
+    // A follower's restarts do not hold up deletion, and an empty context has nothing to delete.
+    const { firstToken, nextToken } = replica.state.segments
+    if (interruption !== undefined && this.#isLeader && firstToken < nextToken)
+      throw new DeletionSuspendedError(interruption)
   }
 
   get #calls() {

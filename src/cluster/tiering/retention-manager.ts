@@ -4,7 +4,9 @@ import { enablesDeletion, retentionPolicy } from '../metadata/context-properties
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { ContextFailure, RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
+import { stabilityWindowMs } from './deletion-plan.js'
 import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
+import { InterruptedHolds } from './interrupted-holds.js'
 import { LastCopyGuard } from './last-copy-guard.js'
 import { RemoteSegmentReader } from './remote-segment-reader.js'
 import { replicaMethods } from './replica-rpc.js'
@@ -49,6 +51,7 @@ export class RetentionManager {
   readonly guard: LastCopyGuard
   readonly methods: readonly GrpcMethod[]
   readonly #clusterClock: ClusterClock
+  readonly #holds: InterruptedHolds
   /** The progress of each context, by store. */
   readonly #progress = new WeakMap<object, Progress>()
   readonly #timer: Timer
@@ -59,6 +62,7 @@ export class RetentionManager {
     this.reads = new RemoteSegmentReader(options)
     this.guard = new LastCopyGuard(options)
     this.#clusterClock = new ClusterClock(options)
+    this.#holds = new InterruptedHolds(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
     options.eventStore.readOffloaded = (context, read) => this.reads.read(context, read)
     this.#timer = scheduleContextScan(
@@ -161,7 +165,16 @@ export class RetentionManager {
     // The two rounds fail independently, so files are still removed and fetched while deletion is suspended.
     const errors: unknown[] = []
     const failed = (error: unknown) => void errors.push(error)
-    await new DeletionRound(this.options, { replica, policy, policyAgeMs, clusterClock: this.#clusterClock })
+    const { deletion } = progress
+    const interruption =
+      deletion && (await this.#holds.observe(stabilityWindowMs(deletion.retentionMs), deletion.sinceMs))
+    await new DeletionRound(this.options, {
+      replica,
+      policy,
+      policyAgeMs,
+      interruption,
+      clusterClock: this.#clusterClock
+    })
       .run()
       .catch(failed)
     await new RetentionRound(this.options, replica).run(policy).catch(failed)

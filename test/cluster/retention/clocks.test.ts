@@ -80,6 +80,28 @@ t.test('a single node deletes nothing because of a clock that is wrong for less 
   t.equal(tiered.store('a').firstToken(), 0)
 })
 
+t.test('a node that keeps restarting within its hold period reports that it cannot delete', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  const restartAfter = async (ms: number) => {
+    await pass(tiered, ms)
+    await tiered.restart('a')
+    await tiered.untilRounds(5)
+  }
+  await tiered.fill(15)
+  await tiered.admin.updateContext(CONTEXT, { ...DELETING, [RETENTION_TIME_PROPERTY]: '1h' })
+  await tiered.untilRounds(2)
+  for (const _ of [1, 2]) await restartAfter(0.75 * HOUR_MS)
+  t.equal(suspension(tiered), '', 'a few restarts are not a problem')
+  for (const _ of [3, 4]) await restartAfter(0.75 * HOUR_MS)
+  t.equal(tiered.store('a').firstToken(), 0)
+  t.match(suspension(tiered), /In orders, the leader has not stayed up for a whole hold period since 2/)
+  await tiered.untilDeleted(15)
+  await until('the status is healthy', () => tiered.admin.health().severity === 'works')
+  await tiered.fill(20)
+  await restartAfter(0)
+  t.equal(suspension(tiered), '', 'a completed hold period is forgotten')
+})
+
 t.test('a shortened retention time can be reverted for an hour', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(5)
