@@ -27,6 +27,22 @@ t.test('the overview', withBrowser(), async t => {
     }
   )
 
+  await t.test('a node without a cluster shows its findings, and each command can be selected', async t => {
+    const { url, administration } = await start(t)
+    const remedy = 'Run "myelin scrub -S http://a:1". Then check the status: myelin status -S http://a:1'
+    const finding = { kind: 'diskSpaceLow', title: 'Disk space is low', meaning: 'It is', remedy, since: 0 }
+    administration.health = () => ({
+      severity: 'degraded',
+      findings: [{ ...finding, severity: 'degraded', contexts: [], nodes: ['node-1'] }]
+    })
+    await page.goto(url)
+    await tab.shows(/not in a cluster yet.*Disk space is low/)
+    t.same(await page.locator('.callout .command').allTextContents(), [
+      'myelin scrub -S http://a:1',
+      'myelin status -S http://a:1'
+    ])
+  })
+
   await t.test('it shows every state of nodes, contexts and changes', async t => {
     const { administration, network, clock, url } = await start(t)
     await administration.initialise(['default'])

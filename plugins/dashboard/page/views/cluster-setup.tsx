@@ -3,9 +3,15 @@ import type { State } from '../../state.js'
 import { Field, Form, type FormValues } from '../components/form.js'
 import { sendMutation, url } from '../server.js'
 import { DcbField } from './context-forms.js'
+import { FindingCard } from './findings.js'
 
 /** The overview of a node that is not in a cluster yet. */
-export function ClusterSetup({ state: { node, notJoined, mayAdminister } }: { state: State }) {
+export function ClusterSetup({ state }: { state: State }) {
+  const { node, notJoined, mayAdminister } = state
+  // The panel below explains why an automatic join has not succeeded.
+  const findings = state.verdict.findings.filter(
+    ({ kind }) => kind !== 'notJoined' || notJoined === undefined
+  )
   const server = location.origin + location.pathname.replace(/\/$/, '')
   const initialise = ({ context, dcb }: FormValues) =>
     sendMutation('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)
@@ -20,6 +26,9 @@ export function ClusterSetup({ state: { node, notJoined, mayAdminister } }: { st
         <h1>{node} is not in a cluster yet.</h1>
         <p class="muted">It has no contexts, so applications cannot use it.</p>
       </div>
+      {findings.map(finding => (
+        <FindingCard key={finding.title} finding={finding} state={state} />
+      ))}
       {notJoined !== undefined ? (
         <div class="panel padded">
           <p>

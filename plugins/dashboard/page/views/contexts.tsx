@@ -68,6 +68,26 @@ export function Contexts({ state }: { state: State }) {
   )
 }
 
+interface QuotaTileProps {
+  readonly name: string
+  readonly usedBytes: number
+  readonly quotaBytes: number
+  readonly state: State
+}
+
+function QuotaTile({ name, usedBytes, quotaBytes, state }: QuotaTileProps) {
+  const finding = state.verdict.findings.find(
+    ({ kind, contexts }) => kind.startsWith('quota') && contexts.includes(name)
+  )
+  const percent = `${Math.floor((100 * usedBytes) / quotaBytes)}%`
+  return (
+    <Tile
+      label={`Storage quota of ${formatBytes(quotaBytes)}`}
+      value={finding ? <Status is={finding.severity}>{percent} used</Status> : `${percent} used`}
+    />
+  )
+}
+
 function ContextDetails({ context, state }: { context: ContextState; state: State }) {
   const { name, store, leader, replicationGroup } = context
   const isEditable = canChangeCluster(state) && name !== '_admin'
@@ -89,12 +109,7 @@ function ContextDetails({ context, state }: { context: ContextState; state: Stat
         <Tile label="Events" value={formatNumber(store && store.lastToken - store.firstToken + 1)} />
         <Tile label="Events per second" value={formatNumber(store?.eventsPerSecond)} />
         <Tile label="Size per replica" value={formatBytes(store?.bytes)} />
-        {store?.quota && (
-          <Tile
-            label="Storage quota"
-            value={`${formatBytes(store.quota.usedBytes)} of ${formatBytes(store.quota.quotaBytes)}`}
-          />
-        )}
+        {store?.quota && <QuotaTile name={name} {...store.quota} state={state} />}
       </div>
       <MemberTable
         of={context}

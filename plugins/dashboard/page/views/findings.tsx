@@ -37,8 +37,9 @@ export function HealthSummary({ state }: { state: State }) {
 /** Shows a finding of the health report, with its impact and remedy. */
 export function FindingCard({ finding, state }: FindingProps) {
   const { severity, title, since, meaning, remedy, contexts, nodes } = finding
-  // If a remedy includes a command, the command comes last, after a colon.
-  const [advice, command] = remedy.split(/: (?=myelin (?:(?!\. ).)*$)/)
+  // A command either comes last, after a colon, or stands in double quotes.
+  const [advice, command] = remedy.split(/: (?=myelin [^"]*$)/)
+  const parts = advice!.split(/"(myelin [^"]*)"/)
   return (
     <div class={`callout ${severity}`}>
       <div class="heading">
@@ -49,7 +50,16 @@ export function FindingCard({ finding, state }: FindingProps) {
       </div>
       <p>{meaning}.</p>
       <p>
-        <strong>What to do:</strong> {advice}
+        <strong>What to do:</strong>{' '}
+        {parts.map((part, i) =>
+          i % 2 === 0 ? (
+            part
+          ) : (
+            <code key={i} class="command">
+              {part}
+            </code>
+          )
+        )}
         {command ? ':' : '.'}
       </p>
       {command && <pre class="command">{command}</pre>}
