@@ -15,6 +15,8 @@ export interface BackupHealthOptions {
   readonly clock: Clock
   /** myelin.backup.age-max, or 0 if the age is not checked. */
   readonly ageMsMax: number
+  /** Returns whether this node stores the events of a context. */
+  readonly stores?: (context: string) => boolean
 }
 
 /**
@@ -24,7 +26,7 @@ export interface BackupHealthOptions {
 export function backupHealth(
   backups: BackupService,
   ages: BackupAges,
-  { clock, ageMsMax }: BackupHealthOptions
+  { clock, ageMsMax, stores = () => true }: BackupHealthOptions
 ): HealthCheck {
   return {
     name: 'backup',
@@ -40,7 +42,9 @@ export function backupHealth(
         running: running !== undefined,
         ...(failed && { failure: failed.reason })
       }
-      return healthOf([...lastBackupProblems(backups), ...overdueProblems(overdue, backups)], details)
+      const canHelp = overdue.some(({ name }) => stores(name))
+      const problems = overdue.length > 0 ? [overdueProblem(backups, canHelp)] : []
+      return healthOf([...lastBackupProblems(backups), ...problems], details)
     }
   }
 }
@@ -99,20 +103,19 @@ function lastBackupProblems(backups: BackupService): Problem[] {
   ]
 }
 
-function overdueProblems(overdue: readonly ContextBackupAge[], backups: BackupService): Problem[] {
-  if (overdue.length === 0) return []
-  return [
-    {
-      kind: 'backupOverdue',
-      severity: 'degraded',
-      title: 'A backup is overdue',
-      meaning:
-        'No node has a current backup of some contexts within myelin.backup.age-max. /actuator/health/backup lists them',
-      remedy: 'Check the backup job, and back up each node that stores those contexts',
-      command: backupCommand(backups),
-      isClusterWide: true
-    }
-  ]
+/** Every node reports this problem. The finding has the command of a node that stores an overdue context, which `canHelp` indicates. */
+function overdueProblem(backups: BackupService, canHelp: boolean): Problem {
+  return {
+    kind: 'backupOverdue',
+    severity: 'degraded',
+    title: 'A backup is overdue',
+    meaning:
+      'No node has a current backup of some contexts within myelin.backup.age-max. /actuator/health/backup lists them',
+    remedy: 'Check the backup job, and back up each node that stores those contexts',
+    command: backupCommand(backups),
+    commandNode: canHelp ? backups.node : undefined,
+    isClusterWide: true
+  }
 }
 
 /** The directory is named after the previous backup, so that it is unused, yet the command does not change with every check. */

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { ADMIN_CONTEXT, Administration } from '../../src/cluster/index.js'
+import { ADMIN_CONTEXT, Administration, LastBackup } from '../../src/cluster/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import { Clock, definePlugin, HealthCheck, MetricsSource, token } from '../../src/kernel/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
@@ -22,7 +22,7 @@ export default definePlugin({
   name: 'backup',
   version: '1.0.0',
   kernel: '*',
-  provides: [BackupsToken, AgesToken],
+  provides: [BackupsToken, AgesToken, LastBackup],
   requires: [Administration, EventStoreToken, Sequencer, NodeCalls, FileSystem, Clock],
   extends: [NodeService, HttpRoutes, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
@@ -63,6 +63,13 @@ export default definePlugin({
           log
         })
     )
+    services.bind(LastBackup, bound => ({
+      of(group) {
+        const { last } = bound.get(BackupsToken).status
+        const hasContext = last?.contexts.some(context => context.group === group)
+        return last && hasContext ? { directory: last.folder, takenAtMs: last.takenAtMs } : undefined
+      }
+    }))
     services.add(NodeService, bound => bound.get(AgesToken))
     services.add(HttpRoutes, bound => {
       const backups = bound.get(BackupsToken)
@@ -78,7 +85,8 @@ export default definePlugin({
     services.add(HealthCheck, bound =>
       backupHealth(bound.get(BackupsToken), bound.get(AgesToken), {
         clock: bound.get(Clock),
-        ageMsMax: settings.number('myelin.backup.age-max')
+        ageMsMax: settings.number('myelin.backup.age-max'),
+        stores: context => bound.get(EventStoreToken).has(context)
       })
     )
     services.add(MetricsSource, bound => backupMetrics(bound.get(BackupsToken), bound.get(AgesToken)))

@@ -10,6 +10,7 @@ import {
   createBalancingPlan,
   createMessagingPeers,
   FormationStatus,
+  LastBackup,
   MarkerFiles,
   type NodeDescription,
   RecoveryFile,
@@ -101,11 +102,7 @@ export default definePlugin({
   register: ({ services, settings }) => {
     services.bind(MonitorToken, createMonitor)
     services.bind(ClusterToken, bound => makeCluster(bound, settings))
-    services.bind(
-      Administration,
-      bound =>
-        new ClusterAdministration({ cluster: bound.get(ClusterToken), wait: bound.get(FormationStatus) })
-    )
+    services.bind(Administration, bound => new ClusterAdministration({ cluster: bound.get(ClusterToken) }))
     services.bind(
       AccessAdministration,
       bound => new ClusterAccess(bound.get(ClusterToken), new PasswordHasher())
@@ -217,6 +214,8 @@ function makeCluster(services: Services, settings: Settings): Cluster {
       Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||
       settings.boolean(`${PREFIX}.standalone`) ||
       settings.boolean(`${PREFIX}.standalone-dcb`),
+    formation: services.get(FormationStatus),
+    lastBackup: { of: group => services.find(LastBackup)?.of(group) },
     recoveryFile: readRecoveryFile(settings),
     markers: new MarkerFiles(services.get(FileSystem), settings.string(`${PREFIX}.controldb-path`)!),
     exit: (reason, error) => services.get(Fatal).end(reason, error),

@@ -26,7 +26,7 @@ export function quotaHealth({ admin, reports }: Cluster, eventStore: EventStore)
           if (usedBytes < NEAR_QUOTA_RATIO * quotaBytes) return []
           const isFull = usedBytes >= quotaBytes
           const suggestedMiB = Math.ceil((SUGGESTED_GROWTH * Math.max(usedBytes, quotaBytes)) / MIB)
-          const usage = `It uses ${Math.floor((100 * usedBytes) / quotaBytes)}% of its ${quotaBytes} bytes`
+          const usage = `It uses ${Math.floor((100 * usedBytes) / quotaBytes)}% of its ${quotaBytes.toLocaleString('en')} bytes`
           return [
             {
               kind: isFull ? 'quotaReached' : 'quotaNearlyReached',

@@ -16,7 +16,6 @@ import type { ClusterObservation } from './health/observation.js'
 import { observeCluster } from './health/observe-cluster.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
-import type { FormationStatus } from './membership/autocluster.js'
 import type { JoinOptions } from './membership/joiner.js'
 import type { ClusterTemplate, MetadataChange } from './metadata/change.js'
 import { checkProperties } from './metadata/context-properties.js'
@@ -32,7 +31,6 @@ import {
 
 export interface ClusterAdministrationOptions {
   readonly cluster: Cluster
-  readonly wait?: Readonly<FormationStatus>
 }
 
 /** Axon Framework's `AxonServerContainerUtils` names this node when it creates a context, whatever the node is really called. */
@@ -254,12 +252,11 @@ export class ClusterAdministration implements Administration {
   }
 
   #facts(): ClusterObservation {
-    const { cluster, wait } = this.options
+    const { cluster } = this.options
     const { metadata } = cluster.admin
     return observeCluster({
       node: cluster.record?.name ?? this.node,
-      notJoined: wait?.reason ?? cluster.rejoiner.reason,
-      split: cluster.split,
+      notJoined: cluster.notJoined,
       http: cluster.options.http,
       nodes: this.nodes(),
       contexts: metadata.initialised ? [metadata.admin, ...metadata.contexts] : [],

@@ -1,7 +1,9 @@
 import type { NodeCalls } from '../peers/index.js'
+import type { FormationStatus } from './membership/autocluster.js'
 import type { RecoveryFile } from './membership/recovery-file.js'
 import type { NodeServices } from './metadata/cluster-deps.js'
 import type { FieldVersions } from './metadata/schema.js'
+import type { LastBackup } from './repair/last-backup.js'
 import type { HttpEndpoint, ProblemReport } from './rpc/protocol.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
 
@@ -16,6 +18,8 @@ export interface ClusterOptions
   readonly backupsServeMessages: boolean
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
+  readonly formation?: Readonly<FormationStatus>
+  readonly lastBackup?: LastBackup
   readonly recoveryFile?: RecoveryFile | undefined
   /** The id of a cluster that has permanently lost its quorum. If set, this node recovers the cluster and becomes its only member. */
   readonly continueAlone?: string | undefined
@@ -24,5 +28,5 @@ export interface ClusterOptions
   /** For the commands in remedies. Defaults to plain HTTP. */
   readonly http?: HttpEndpoint
   /** The release of Myelin that this node runs. */
-  readonly version?: string
+  readonly version?: string | undefined
 }

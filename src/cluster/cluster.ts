@@ -2,7 +2,6 @@ import type { Timer } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { type ClusterComponents, createComponents } from './components.js'
-import type { SplitBrainObservation } from './health/observation.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
 import { isMemberRemoved } from './replicas/removal-checker.js'
@@ -43,7 +42,8 @@ export class Cluster {
       reconcile: () => this.#reconcile(),
       leave: how => this.#leave(how),
       reopenAlone: order => this.#startup.reopenAlone(order),
-      isStopped: () => this.#isStopped
+      isStopped: () => this.#isStopped,
+      notJoined: () => this.notJoined
     })
     this.#components = components
     this.admin = components.admin
@@ -88,20 +88,10 @@ export class Cluster {
     return this.#components.ownRecord.current
   }
 
-  /** The split brain that this node has detected, if any. In a split brain, a node belongs to one cluster but is also listed by another. */
-  get split(): SplitBrainObservation | undefined {
-    const { otherClusterNode, isSuspended } = this.bootstrapGuard
-    const { otherClusterNodes } = this.#components.fence
-    if (otherClusterNode === undefined && !isSuspended)
-      return otherClusterNodes.length === 0
-        ? undefined
-        : { otherClusterNodes, disputedNodes: otherClusterNodes, suspendedCluster: undefined }
-    const suspendedCluster = isSuspended ? this.admin.metadata.cluster : undefined
-    return {
-      otherClusterNodes: otherClusterNode === undefined ? [] : [otherClusterNode],
-      disputedNodes: [this.router.node],
-      suspendedCluster
-    }
+  /** Why this node is not participating in a cluster, if it is configured to join one or has lost its journal. */
+  get notJoined(): string | undefined {
+    const { reason, unusedTemplate } = this.options.formation ?? {}
+    return reason ?? this.rejoiner.reason ?? (this.admin.metadata.initialised ? undefined : unusedTemplate)
   }
 
   /** Recovers the node's state from disk: first the metadata, then every local replica. */

@@ -30,7 +30,7 @@ import { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
-import { ClusterRpc, type ContextFailure } from './rpc/protocol.js'
+import { ClusterRpc, type ContextFailure, type SplitBrainReport } from './rpc/protocol.js'
 import { RetentionManager } from './tiering/retention-manager.js'
 
 /** The life-cycle callbacks that `Cluster` provides to its components. */
@@ -42,6 +42,7 @@ export interface LifecycleHooks {
   readonly leave: (options?: { readonly asNew: boolean }) => Promise<void>
   readonly reopenAlone: (order: RecoveryDecision) => Promise<void>
   readonly isStopped: () => boolean
+  readonly notJoined: () => string | undefined
 }
 
 export type ClusterComponents = Readonly<ReturnType<typeof createComponents>>
@@ -81,6 +82,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     followers: status => replication.followers(status),
     retention: () => retention.reports(),
     integrity: () => repair.report(),
+    split: (): SplitBrainReport | undefined => bootstrapGuard.splitBrain ?? fence.splitBrain,
     pendingStores: () => storeVerifier.pending,
     failing: () =>
       truncateFailures([
@@ -172,7 +174,15 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     reopenAlone: lifeCycle.reopenAlone
   })
 
-  const service = clusterService({ ...common, attester, stores, replicaSummaries, changes, reports })
+  const service = clusterService({
+    ...common,
+    attester,
+    stores,
+    replicaSummaries,
+    changes,
+    reports,
+    notJoined: lifeCycle.notJoined
+  })
   /** The components that have timers to stop. */
   const running = [
     rejoiner,

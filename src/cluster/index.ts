@@ -35,6 +35,7 @@ export { type ParsedTemplate, readTemplate } from './metadata/template/read-temp
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'
 export type { ClusterRepair } from './repair/cluster-repair.js'
+export { LastBackup } from './repair/last-backup.js'
 export type { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
 export { LAG_THRESHOLD_MS } from './routing/node-reports.js'
 export type { ReplicaSummary } from './rpc/protocol.js'

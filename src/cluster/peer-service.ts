@@ -6,13 +6,15 @@ import { describeRecoveries } from './recovery/recovery-fence.js'
 import type { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
 import type { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import type { NodeReports } from './routing/node-reports.js'
-import { ClusterRpc, type ReplicaSummary } from './rpc/protocol.js'
+import { ClusterRpc, type HttpEndpoint, type ReplicaSummary } from './rpc/protocol.js'
 
 export interface ClusterServiceOptions extends JoinHandlerOptions {
   readonly attester: ReplicaAttester
   readonly stores: PreservedStoreHandler
   readonly reports: NodeReports
   readonly replicaSummaries: () => readonly ReplicaSummary[]
+  readonly notJoined: () => string | undefined
+  readonly http?: HttpEndpoint | undefined
 }
 
 /** Implements the methods of `ClusterRpc`. */
@@ -43,7 +45,9 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       rpcHandler(ClusterRpc.history, call => options.stores.history(call)),
       rpcHandler(ClusterRpc.report, (report, node) => {
         reports.receive(node, report)
-        return admin.isOpen ? { isMember: admin.ownId !== undefined && !admin.isJournalLost } : {}
+        if (!admin.isOpen) return {}
+        const isMember = admin.ownId !== undefined && !admin.isJournalLost
+        return isMember ? { isMember } : { isMember, notJoined: options.notJoined(), http: options.http }
       })
     ]
   }

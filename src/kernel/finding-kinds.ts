@@ -8,8 +8,9 @@ interface KindDescription {
 export const CLUSTER_FINDING_KINDS = {
   notJoined: {
     meaning:
-      'The node is configured to join a cluster automatically, but has not joined yet. It accepts no clients.',
-    remedy: 'Fix the cause that the finding names. The node keeps retrying.'
+      'A node is configured to join a cluster automatically or has lost its journal, and has not joined yet. It accepts no clients. Critical on that node, and a warning on the others if they list it as a member.',
+    remedy:
+      'Fix the cause that the finding names. The node keeps retrying, unless the cause is its cluster template.'
   },
   noMajority: {
     meaning: 'Too few primaries of a context are reachable to elect a leader, so appends are blocked.',

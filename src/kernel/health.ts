@@ -46,7 +46,10 @@ export interface Problem {
    * the shell, and adds `-S` with the URL of this node. Without a command, the finding ends with `myelin status`, to verify the fix.
    */
   readonly command?: readonly string[] | undefined
-  /** The node to which `command` must be sent instead, such as a member of `_admin` for a change to a context. */
+  /**
+   * The node to which `command` must be sent instead, such as a member of `_admin` for a change to a context. If several nodes report the
+   * problem, the finding prefers a report that sets this.
+   */
   readonly commandNode?: string | undefined
   /** Whether other nodes may report the same problem. Reports with the same kind, context and title become one finding. */
   readonly isClusterWide?: boolean | undefined

@@ -73,4 +73,5 @@ export {
 export { readBundledFile, readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
 export { Settings } from './settings.js'
+export { shellQuote } from './shell-quote.js'
 export { token } from './token.js'

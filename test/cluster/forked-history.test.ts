@@ -81,7 +81,7 @@ t.test(
         title: /has forked between b and a$/,
         meaning: /In default, b is at log entry \d+ \(term \d+\) and a was at \d+ \(term \d+\)/,
         remedy:
-          /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a\. To keep the history on b: /
+          /stop b, move its directories aside and keep them.* "myelin register-node -S \S+ -h a"\. To keep the history on b: /
       })
     const restarted = await nodes.restart('b')
     await findingOn(restarted, 'historyForked', 'default')
@@ -182,7 +182,7 @@ t.test('the finding for a stopped majority offers a remedy for each side', async
       await expectFinding(t, nodes.node(name), {
         ...expected,
         remedy:
-          /To keep the history on b and c: stop a, move its directories aside and keep them, restart b and c, start a with empty directories, and register it again: myelin register-node -S \S+ -h b\. /
+          /To keep the history on b and c: stop a, move its directories aside and keep them, restart b and c, start a with empty directories, and register it again with "myelin register-node -S \S+ -h b"\. /
       })
     nodes.crash('a')
     for (const name of ['b', 'c']) await nodes.restart(name)

@@ -1,4 +1,4 @@
-import { formatAddress } from '../../kernel/index.js'
+import { formatAddress, shellQuote } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ClusterObservation, NodeObservation } from './observation.js'
 
@@ -8,7 +8,10 @@ function nodeUrl(node: NodeObservation, facts: ClusterObservation): string {
   return `${scheme}://${formatAddress(node.hostName, node.http?.port ?? node.httpPort)}${contextPath}`
 }
 
-/** Returns the `myelin` command with these arguments, addressed to `node` and quoted for a POSIX shell. */
+/**
+ * Returns the `myelin` command with these arguments, addressed to `node` and quoted for a POSIX shell. In a finding, a command either ends
+ * the remedy or stands in double quotes, so that nobody copies punctuation with it.
+ */
 export function formatCommand(
   args: readonly string[],
   node: string | undefined,
@@ -35,8 +38,4 @@ export function formatAdminCommand(args: readonly string[], facts: ClusterObserv
 /** Appends the command that verifies a remedy which the operator has to carry out by other means. */
 export function withVerification(remedy: string, facts: ClusterObservation): string {
   return `${remedy}. Then check the status: ${formatCommand(['status'], facts.node, facts)}`
-}
-
-export function shellQuote(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }

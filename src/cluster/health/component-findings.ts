@@ -20,7 +20,7 @@ const SUPERSEDED_BY: Readonly<Record<string, FindingKind>> = {
 
 /** Returns the problems of all nodes' health components, except the symptoms of one of the cluster's own problems, `causes`. */
 export function findComponentProblems(
-  { nodes }: ClusterObservation,
+  { node: self, nodes }: ClusterObservation,
   causes: readonly HealthProblem[]
 ): ComponentProblem[] {
   const contexts = new Set(causes.map(({ context }) => context))
@@ -31,16 +31,26 @@ export function findComponentProblems(
   const isSuperseded = ({ kind }: ProblemReport, node: string) =>
     kind in SUPERSEDED_BY &&
     causes.some(cause => cause.kind === SUPERSEDED_BY[kind] && cause.nodes.includes(node))
+  // Replicas differ slightly in size, so one may be at the quota while another is only close to it.
+  const atQuota = new Set(
+    nodes.flatMap(({ problems = [] }) =>
+      problems.filter(({ kind }) => kind === 'quotaReached').map(({ context }) => context)
+    )
+  )
   const reports = nodes.flatMap(({ name, problems = [] }) =>
     problems
       .filter(problem => !isExplained(problem, name) && !isSuperseded(problem, name))
+      .filter(({ kind, context }) => kind !== 'quotaNearlyReached' || !atQuota.has(context))
       .map(problem => ({ node: name, problem }))
   )
   const byKey = groupBy(reports, ({ node, problem: { component, kind, context, text, isClusterWide } }) =>
     JSON.stringify([component, kind, context, text?.title, isClusterWide ? null : node])
   )
+  // A command may be valid only on the node that reported it, so the text must come from the node to which the command goes.
+  const rank = ({ node, problem }: (typeof reports)[number]) =>
+    2 * Number(problem.text?.commandNode !== undefined) + Number(node === self)
   return [...byKey].map(([key, same]) => ({
-    ...same[0]!.problem,
+    ...same.reduce((best, other) => (rank(other) > rank(best) ? other : best)).problem,
     key,
     nodes: [...new Set(same.map(({ node }) => node))]
   }))

@@ -86,7 +86,6 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
   )
   const supplied = context.members.find(({ corrupt }) => corrupt?.supply !== undefined)
   if (supplied !== undefined) details.push(describeSupply(supplied, ranges))
-  const command = formatCommand(['repair', '-c', name], supplied?.node ?? nodes[0], facts)
   return {
     title: `${events}: no replica is intact`,
     meaning: [
@@ -96,8 +95,27 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
     remedy:
       unavailable.length > 0
         ? `Bring ${formatList(unavailable.map(({ node }) => node))} back online, because the events may be intact there. Otherwise ${MANUAL}`
-        : `Repair the events from a backup, or from another node's old directory: ${command} --from DIRECTORY. If there is no such source, accept the loss${supplied ? ' of the events that were not found in any directory' : ''}: ${command} --accept-loss`
+        : repairAdvice(context, supplied?.node, facts)
   }
+}
+
+/** Advises a repair from the newest backup on an affected node. `supplier` is the node that already has some of the events from one. */
+function repairAdvice(
+  { context, members }: ContextObservation,
+  supplier: string | undefined,
+  facts: ClusterObservation
+): string {
+  const affected = members
+    .flatMap(({ node, corrupt }) => (corrupt === undefined ? [] : [{ node, ...corrupt }]))
+    .sort((a, b) => (b.backup?.takenAtMs ?? 0) - (a.backup?.takenAtMs ?? 0))
+  const { node, backup, supply } = affected.find(({ node }) => node === supplier) ?? affected[0]!
+  const repair = (...options: string[]) => formatCommand(['repair', '-c', context, ...options], node, facts)
+  const steps =
+    backup === undefined || supply?.folders.includes(backup.directory)
+      ? `Put a backup or another node's old directory on ${node}, and add --from with its path to "${repair()}"`
+      : `Repair the events from the last backup of ${node} with "${repair('--from', backup.directory)}". If that lacks some of them, repeat it with another backup, or with another node's old directory`
+  const which = supplier === undefined ? '' : ' of the events that were not found in any directory'
+  return `${steps}. If there is no such source, accept the loss${which}: ${repair('--accept-loss')}`
 }
 
 /**

@@ -77,6 +77,7 @@ function mergeProblems(
       severity === 'degraded' &&
       (kind === 'changeFailing' ||
         kind === 'storageFailed' ||
+        kind === 'notJoined' ||
         isCorruption(kind) ||
         !nodes.every(node => named.has(node)))
   )

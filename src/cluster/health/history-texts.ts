@@ -86,8 +86,8 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
     ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
     `start ${names} with empty directories`
   ]
-  const commands = loser.nodes.map(node => formatRegisterNodeCommand(node, survivor.name, facts))
-  return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
+  const commands = loser.nodes.map(node => `"${formatRegisterNodeCommand(node, survivor.name, facts)}"`)
+  return `${goal}: ${steps.join(', ')}, and register ${it} again with ${formatList(commands)}`
 }
 
 function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextObservation): boolean {

@@ -5,6 +5,7 @@ import type {
   CorruptionReport,
   HttpEndpoint,
   ProblemReport,
+  SplitBrainReport,
   UnverifiedStore
 } from '../rpc/protocol.js'
 
@@ -20,19 +21,16 @@ export interface ClusterObservation {
   readonly http?: HttpEndpoint | undefined
 }
 
-/** A split brain: two clusters that both claim the same node. */
-export interface SplitBrainObservation {
-  /** The nodes known to be in the other cluster. May be empty after a restart. */
-  readonly otherClusterNodes: readonly string[]
-  /** The nodes that belong to one cluster while the other cluster lists them as members. */
-  readonly disputedNodes: readonly string[]
-  /** The id of this node's cluster. Set only while this node rejects appends because of the split brain. */
-  readonly suspendedCluster: string | undefined
+/** A split brain, as detected by the observing node or reported to it. */
+export interface SplitBrainObservation extends SplitBrainReport {
+  readonly detectedBy: string
 }
 
 export interface NodeObservation extends NodeInfo {
   /** Whether the node has lost its data: it is running, but reports that it is not in a cluster. */
   readonly isEmpty: boolean
+  /** Why such a node has not joined again, if it is trying to. */
+  readonly notJoined?: string | undefined
   readonly failing?: readonly ContextFailure[]
   /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined

@@ -8,7 +8,7 @@ import type { GroupReport, IntegrityReport, ProblemReport } from '../rpc/protoco
 import type { ClusterObservation, ContextObservation, ForkObservation, MemberState } from './observation.js'
 
 /** The local state from which the cluster facts are collected. */
-export interface HealthSources extends Pick<ClusterObservation, 'node' | 'notJoined' | 'split' | 'http'> {
+export interface HealthSources extends Pick<ClusterObservation, 'node' | 'notJoined' | 'http'> {
   readonly nodes: readonly NodeInfo[]
   readonly contexts: readonly ContextRecord[]
   readonly metadata: ClusterMetadata
@@ -19,7 +19,7 @@ export interface HealthSources extends Pick<ClusterObservation, 'node' | 'notJoi
 
 /** Collects the input for the health report. It makes no remote calls, because the nodes continuously report to each other. */
 export function observeCluster(sources: HealthSources): ClusterObservation {
-  const { node, notJoined, split, http, nodes, contexts, metadata, reports } = sources
+  const { node, notJoined, http, nodes, contexts, metadata, reports } = sources
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
   sources.leaderChanges.retain(contexts.map(({ group }) => group))
@@ -32,11 +32,12 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
   return {
     node,
     notJoined,
-    split,
+    split: reports.splitBrain(),
     http,
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),
+      notJoined: reports.whyNotJoined(info.name),
       failing: failingOn(info.name),
       scrubProblem: integrity.get(info.name)?.scrubProblem,
       http: reports.httpOf(info.name),

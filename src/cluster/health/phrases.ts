@@ -1,7 +1,7 @@
-import { type FindingKind, formatList } from '../../kernel/index.js'
+import { type FindingKind, formatList, shellQuote } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
-import { formatCommand, shellQuote } from './commands.js'
+import { formatCommand } from './commands.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import type { Finding } from './report.js'
 

@@ -1,4 +1,5 @@
 import type { FindingKind } from '../../kernel/index.js'
+import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { countIntactReplicas } from './corruption.js'
 import { findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, MemberObservation, MemberState } from './observation.js'
@@ -45,6 +46,10 @@ export function findProblems({
       })
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
+    // The reason may name any context, so only those who see `_admin` get it.
+    ...nodes
+      .filter(other => other.notJoined !== undefined)
+      .map(({ name }) => ({ ...degraded('notJoined', name), context: ADMIN_CONTEXT })),
     ...contexts.flatMap(corruptionIn),
     ...contexts.flatMap(withHistoryProblems),
     ...nodes.filter(({ scrubProblem }) => scrubProblem).map(({ name }) => degraded('scrubFailing', name)),

@@ -27,13 +27,7 @@ export function describeFinding(subject: FindingDraft, facts: ClusterObservation
 }
 
 function describeByKind(subject: FindingDraft, facts: ClusterObservation): FindingText {
-  if (subject.kind === 'notJoined') {
-    return {
-      title: `${facts.node} has not joined its cluster yet`,
-      meaning: `It does not accept clients. Reason: ${facts.notJoined}`,
-      remedy: 'Fix the cause. The node keeps retrying'
-    }
-  }
+  if (subject.kind === 'notJoined') return describeNotJoined(subject.nodes[0]!, facts)
   if (subject.kind === 'splitCluster') return describeSplitBrain(facts)
   if (subject.kind === 'changeFailing') return describeFailingWork(subject, facts)
   if (subject.kind === 'storageFailed') return describeStorageFailure(subject, facts)
@@ -53,8 +47,22 @@ function describeByKind(subject: FindingDraft, facts: ClusterObservation): Findi
   return subject.severity === 'broken' ? describeOutage(subject, facts) : describeDegradation(subject, facts)
 }
 
-function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
-  const { otherClusterNodes, disputedNodes, suspendedCluster } = split!
+function describeNotJoined(node: string, facts: ClusterObservation): FindingText {
+  const reason = (node === facts.node ? facts.notJoined : findNode(node, facts)!.notJoined)!
+  // The reason is also a log message, so its commands have no URL.
+  const addressed = reason.replace(
+    /"myelin (init-cluster|continue-alone)"/g,
+    (_, name: string) => `"${formatCommand([name], node, facts)}"`
+  )
+  return {
+    title: `${node} has not joined its cluster yet`,
+    meaning: `It does not accept clients. Reason: ${addressed}`,
+    remedy: 'Fix the cause'
+  }
+}
+
+function describeSplitBrain(facts: ClusterObservation): FindingText {
+  const { detectedBy: node, otherClusterNodes, disputedNodes, suspendedCluster } = facts.split!
   const others = otherClusterNodes.length > 0 ? formatList(otherClusterNodes) : 'other nodes'
   const effect =
     suspendedCluster === undefined
@@ -64,10 +72,14 @@ function describeSplitBrain({ node, split }: ClusterObservation): FindingText {
     suspendedCluster === undefined
       ? ''
       : `, and restart ${node} once with myelin.cluster.continue-alone=${suspendedCluster}`
+  // A node of the second cluster does not know the URLs of the original one.
+  const keepBoth = disputedNodes.includes(node)
+    ? `remove ${node} from the original cluster with the command that the status shows there${resume}`
+    : `remove ${disputedNodes[0]} from this one, and then check its own status for further steps: ${formatAdminCommand(['unregister-node', '-n', disputedNodes[0]!], facts)}`
   return {
     title: `Split brain: ${node} and ${others} are in different clusters`,
     meaning: `One cluster lists ${formatList(disputedNodes)} as ${disputedNodes.length === 1 ? 'a member' : 'members'}, although ${disputedNodes.length === 1 ? 'it belongs' : 'they belong'} to the other. ${effect}`,
-    remedy: `Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty directories to rejoin the cluster. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, run "myelin unregister-node -n ${disputedNodes[0]}" in the original cluster${resume}`
+    remedy: `Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty directories to rejoin the cluster. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, ${keepBoth}`
   }
 }
 
@@ -329,8 +341,9 @@ function describeDegradation(
 
 /** Adds the URL of an admin node to the `update-context` commands in a leader's reason, because the leader does not know that URL. */
 function addressUpdateCommands(reason: string, facts: ClusterObservation): string {
-  return reason.replace(/myelin (update-context -c \S+ -prop \S+=\w+)/g, (_, args: string) =>
-    formatAdminCommand(args.split(' '), facts)
+  return reason.replace(
+    /myelin (update-context -c \S+ -prop \S+=\w+)/g,
+    (_, args: string) => `"${formatAdminCommand(args.split(' '), facts)}"`
   )
 }
 

@@ -4,7 +4,7 @@ import type { PeerAddress, PeerHandshake } from '../../peers/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { ClusterRpc } from '../rpc/protocol.js'
+import { ClusterRpc, type SplitBrainReport } from '../rpc/protocol.js'
 
 export interface BootstrapGuardOptions extends ClusterDeps {
   /** Discards the cluster that this node bootstrapped, returning the node to the uninitialised state. */
@@ -56,6 +56,17 @@ export class BootstrapGuard {
   /** Whether this node rejects appends because of a split brain. */
   get isSuspended(): boolean {
     return this.#suspended !== undefined
+  }
+
+  /** Describes the split brain, if another cluster lists this node as a member. */
+  get splitBrain(): SplitBrainReport | undefined {
+    const { otherClusterNode, isSuspended } = this
+    if (otherClusterNode === undefined && !isSuspended) return undefined
+    return {
+      otherClusterNodes: otherClusterNode === undefined ? [] : [otherClusterNode],
+      disputedNodes: [this.options.node],
+      suspendedCluster: isSuspended ? this.options.admin.metadata.cluster : undefined
+    }
   }
 
   /**

@@ -136,6 +136,6 @@ function rejectEmptySecondary(metadata: ClusterMetadata, name: string): void {
   if (contexts.length > 0)
     throw new ServerError(
       'AXONIQ-2502',
-      `${name} is a SECONDARY of ${formatList(contexts)} and has started without its data, so it will not rejoin automatically. If a volume is not mounted, mount it and restart ${name}. If the data is lost, rejoin the node with "myelin register-node"`
+      `${name} is a SECONDARY of ${formatList(contexts)} and has started without its data, so it will not rejoin automatically. If a volume is not mounted, mount it and restart ${name}. If the data is lost, rejoin the node with the register-node command that the status of the cluster shows`
     )
 }

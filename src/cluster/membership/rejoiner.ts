@@ -35,7 +35,7 @@ export class Rejoiner {
   get reason(): string | undefined {
     const { isJournalLost, metadata } = this.options.admin
     if (!isJournalLost) return undefined
-    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#lastFailure}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-a-data-directory.md)`
+    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#lastFailure}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals and this node has the most events, run "myelin continue-alone", or restart it with myelin.cluster.continue-alone=${metadata.cluster} (see docs/how-to/recover-a-data-directory.md)`
   }
 
   /** Whether some group has not yet applied the new member id. Restarting another node during this time would cause quorum loss. */

@@ -3,7 +3,12 @@ import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { type ContextRecovery, type NodeRecord, peerAddress } from '../metadata/records.js'
 import { isExcludedByRecovery } from '../metadata/recovery-changes.js'
-import { ClusterRpc, type RecoveryStatusRequest, type RecoveryStatusResponse } from '../rpc/protocol.js'
+import {
+  ClusterRpc,
+  type RecoveryStatusRequest,
+  type RecoveryStatusResponse,
+  type SplitBrainReport
+} from '../rpc/protocol.js'
 
 const POLLS_PER_QUERY = 3
 
@@ -17,9 +22,16 @@ export class RecoveryFence {
   readonly #reported = new Map<number, ContextRecovery>()
   #polls = 0
   /** The members that reported being in a different cluster when they were last polled. */
-  otherClusterNodes: readonly string[] = []
+  #otherClusterNodes: readonly string[] = []
 
   constructor(private readonly options: ClusterDeps) {}
+
+  /** Describes the split brain, if members of this cluster belong to another one. */
+  get splitBrain(): SplitBrainReport | undefined {
+    const nodes = this.#otherClusterNodes
+    if (nodes.length === 0) return undefined
+    return { otherClusterNodes: nodes, disputedNodes: nodes, suspendedCluster: undefined }
+  }
 
   /** Throws AXONIQ-2307 if the cluster was recovered without this node. Waits at most 2 s for unresponsive peers. */
   async open(): Promise<void> {
@@ -71,7 +83,7 @@ export class RecoveryFence {
         self?.node === name && self.cluster !== null && self.cluster !== cluster && survivor === undefined
       )
     }
-    this.otherClusterNodes = others.filter(isRival).map(({ name }) => name)
+    this.#otherClusterNodes = others.filter(isRival).map(({ name }) => name)
     for (const [group, continued] of responses.flatMap(response => response?.continued ?? []))
       if (continued.firstNewId >= (this.#reported.get(group)?.firstNewId ?? 0))
         this.#reported.set(group, continued)
@@ -91,7 +103,7 @@ export class RecoveryFence {
   /** Discards what peers have reported. Call this when the node leaves its cluster, because the next cluster reuses group numbers. */
   forget(): void {
     this.#reported.clear()
-    this.otherClusterNodes = []
+    this.#otherClusterNodes = []
   }
 
   #fencedError(cluster: string, survivor: string): ServerError {

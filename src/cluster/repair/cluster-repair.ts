@@ -18,11 +18,13 @@ import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { IntegrityReport } from '../rpc/protocol.js'
 import type { RemoteSegmentReader } from '../tiering/remote-segment-reader.js'
 import type { ContextKey } from '../tiering/replica-view.js'
+import type { LastBackup } from './last-backup.js'
 import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
 export interface ClusterRepairOptions extends ClusterDeps {
   /** Returns the connected nodes that report a replica of a group. */
   readonly runningOn: (group: number) => readonly string[]
+  readonly lastBackup?: LastBackup
   readonly findSummaries: RemoteSegmentReader['findSummaries']
   /** Called when the result of `report` may have changed. */
   readonly changed: () => void
@@ -101,7 +103,8 @@ export class ClusterRepair {
       isClosed,
       problem: segments.find(({ problem }) => problem !== undefined)?.problem,
       isMissing: segments.every(({ reason }) => reason === MISSING_FILE_REASON),
-      supply: reportedSupply(segments.flatMap(({ supply }) => supply ?? []))
+      supply: reportedSupply(segments.flatMap(({ supply }) => supply ?? [])),
+      backup: this.options.lastBackup?.of(group)
     }))
     const scrubProblem =
       problem ??

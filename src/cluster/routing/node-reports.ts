@@ -10,8 +10,10 @@ import {
   type HttpEndpoint,
   type IntegrityReport,
   type NodeReport,
+  type NodeReportResponse,
   type ProblemReport,
   type RetentionReport,
+  type SplitBrainReport,
   type UnverifiedStore
 } from '../rpc/protocol.js'
 
@@ -32,6 +34,8 @@ export interface NodeReportsOptions extends ClusterDeps {
   readonly integrity: () => IntegrityReport | undefined
   readonly pendingStores: () => readonly UnverifiedStore[]
   readonly failing: () => readonly ContextFailure[]
+  /** Returns the split brain that this node has detected, if any. */
+  readonly split: () => SplitBrainReport | undefined
   readonly problems?: (() => readonly ProblemReport[]) | undefined
   readonly http?: HttpEndpoint | undefined
   readonly version?: string | undefined
@@ -54,8 +58,8 @@ export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
   /** The latest report of each connected node. `#reports` holds the same reports, indexed by group. */
   readonly #latest = new Map<string, NodeReport>()
-  /** Connected nodes that are not in a cluster, according to their own responses. */
-  readonly #empty = new Set<string>()
+  /** Connected nodes that are not in a cluster, with the responses in which they said so. */
+  readonly #empty = new Map<string, NodeReportResponse>()
   readonly #waiting = new Set<() => void>()
   readonly #sent = new Map<string, string>()
   #ownText = ''
@@ -155,7 +159,23 @@ export class NodeReports {
   }
 
   httpOf(node: string): HttpEndpoint | undefined {
-    return node === this.options.node ? this.options.http : this.#latest.get(node)?.http
+    return node === this.options.node
+      ? this.options.http
+      : (this.#empty.get(node) ?? this.#latest.get(node))?.http
+  }
+
+  /** Returns why a member that has lost its data or its journal has not joined again, if it is trying to. */
+  whyNotJoined(node: string): string | undefined {
+    return this.#empty.get(node)?.notJoined
+  }
+
+  /** Returns the split brain that this node has detected, or else one that another node reports. */
+  splitBrain(): (SplitBrainReport & { readonly detectedBy: string }) | undefined {
+    const own = this.options.split()
+    if (own !== undefined) return { ...own, detectedBy: this.options.node }
+    for (const [detectedBy, { split }] of this.#latest)
+      if (split !== undefined) return { ...split, detectedBy }
+    return undefined
   }
 
   integrityOf(node: string): IntegrityReport | undefined {
@@ -250,6 +270,7 @@ export class NodeReports {
       problems: this.options.problems?.(),
       http: this.options.http,
       version: this.options.version,
+      split: this.options.split(),
       ...(this.isFull(this.options.node) && { isFull: true })
     }
     const text = JSON.stringify(report)
@@ -272,10 +293,10 @@ export class NodeReports {
 
   async #send(node: string, report: NodeReport): Promise<void> {
     try {
-      const { isMember } = await this.options.rpc.call(node, ClusterRpc.report, report)
-      if (isMember !== false) this.#empty.delete(node)
+      const response = await this.options.rpc.call(node, ClusterRpc.report, report)
+      if (response.isMember !== false) this.#empty.delete(node)
       else {
-        this.#empty.add(node)
+        this.#empty.set(node, response)
         // Keep resending the report, to find out when the node has joined.
         this.#sent.delete(node)
       }

@@ -250,6 +250,17 @@ export interface NodeReport {
   readonly problems?: readonly ProblemReport[] | undefined
   readonly http?: HttpEndpoint | undefined
   readonly version?: string | undefined
+  readonly split?: SplitBrainReport | undefined
+}
+
+/** A split brain: two clusters that both claim the same node. */
+export interface SplitBrainReport {
+  /** The nodes known to be in the other cluster. May be empty after a restart. */
+  readonly otherClusterNodes: readonly string[]
+  /** The nodes that belong to one cluster while the other cluster lists them as members. */
+  readonly disputedNodes: readonly string[]
+  /** The id of the reporting node's cluster. Set only while that node rejects appends because of the split brain. */
+  readonly suspendedCluster: string | undefined
 }
 
 /** The scheme and context path of a node's HTTP URL. */
@@ -292,9 +303,21 @@ export interface CorruptionReport {
   readonly isMissing?: boolean
   /** The directories that an operator has supplied for repair on the node, and which corrupt events can be recovered from them. */
   readonly supply?: RecoverableEvents | undefined
+  /** The node's last backup, if it includes the context. */
+  readonly backup?: BackupLocation | undefined
+}
+
+/** A complete backup on a node's own disk. */
+export interface BackupLocation {
+  /** The absolute path on that node. */
+  readonly directory: string
+  readonly takenAtMs: number
 }
 
 export interface NodeReportResponse {
   /** Whether the receiver is a cluster member. If not, it has lost its data or journal. Absent during startup and in older releases. */
   readonly isMember?: boolean | undefined
+  /** Why the receiver has not joined, if it is trying to. A node that is not a member sends no reports, so it says this and `http` here. */
+  readonly notJoined?: string | undefined
+  readonly http?: HttpEndpoint | undefined
 }

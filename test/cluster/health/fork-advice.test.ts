@@ -49,7 +49,10 @@ t.test("followers count towards their leader's side of a fork, and each command 
     meaning: 'The history on c, d and e has a quorum of the primaries; the history on a and b does not'
   })
   t.match(finding!.remedy, 'To keep the history on c, d and e: stop a and b, move their directories aside')
-  t.match(finding!.remedy, 'register-node -S http://a:8024 -h c; myelin register-node -S http://b:8024 -h c.')
+  t.match(
+    finding!.remedy,
+    '"myelin register-node -S http://a:8024 -h c" and "myelin register-node -S http://b:8024 -h c".'
+  )
   t.match(finding!.remedy, 'restart a, run "myelin continue-alone -S http://a:8024"')
 })
 

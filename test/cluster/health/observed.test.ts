@@ -1,5 +1,6 @@
 import t from 'tap'
-import { createNodes, join, type MemoryNodes, until } from '../memory/memory-nodes.js'
+import { upgradeHealth } from '../../../plugins/cluster/upgrade-health.js'
+import { createNodes, join, type MemoryNodes, until, withoutJournal } from '../memory/memory-nodes.js'
 
 /** Waits until a node reports exactly these findings, each written as `kind nodes contexts`. */
 async function untilFindings(nodes: MemoryNodes, by: string, ...expected: string[]): Promise<void> {
@@ -28,6 +29,55 @@ t.test('every node reports a node that has lost its disk as missing until it rej
   )
   await join(c, a!)
   for (const node of ['a', 'b', 'c']) await untilFindings(nodes, node)
+})
+
+t.test('the other nodes show why a member cannot rejoin, but only to those who see _admin', async t => {
+  const nodes = createNodes(t)
+  const [a] = await nodes.form('a', 'b', 'c')
+  nodes.crash('b')
+  await nodes.start('c', await withoutJournal(nodes, 'c'))
+  const notJoined = (isVisible?: (context: string) => boolean) =>
+    a!.administration.health(isVisible).findings.find(({ kind }) => kind === 'notJoined')
+  await until('a knows the reason', () => notJoined() !== undefined)
+  t.match(notJoined(), { nodes: ['c'], meaning: /its journal was lost.*"myelin continue-alone -S http:/ })
+  t.equal(
+    notJoined(context => context === 'default'),
+    undefined
+  )
+})
+
+t.test('a split brain that only one node has detected is reported by the others too', async t => {
+  const nodes = createNodes(t)
+  const [a] = await nodes.form('a', 'b')
+  let split: object | undefined = { otherClusterNodes: ['z'], disputedNodes: ['a'] }
+  Object.defineProperty(a!.cluster.bootstrapGuard, 'splitBrain', { get: () => split })
+  await untilFindings(nodes, 'b', 'splitCluster a ')
+  t.match(nodes.node('b').administration.health().findings, [{ title: /^Split brain: a and z / }])
+  split = undefined
+  await untilFindings(nodes, 'b')
+})
+
+t.test('every node reports a rolling upgrade until the last node runs the new release', async t => {
+  const nodes = createNodes(t)
+  nodes.versions.set('b', '1.0.0')
+  await nodes.form('a', 'b', 'c')
+  const upgrade = async (name: string, expected: string | undefined) => {
+    nodes.versions.set(name, '1.1.0')
+    await nodes.restart(name)
+    for (const node of ['a', 'b', 'c'])
+      await until(`${node} reports: ${expected}`, async () => {
+        const { cluster } = nodes.node(node)
+        const { problems } = await upgradeHealth(cluster).check()
+        return cluster.reports.versions().length === 3 && problems?.[0]?.meaning.split('. ')[0] === expected
+      })
+  }
+  await upgrade('a', 'a runs 1.1.0; b runs 1.0.0; c runs an earlier release')
+  await upgrade('b', 'a and b run 1.1.0; c runs an earlier release')
+  t.match(await upgradeHealth(nodes.node('c').cluster).check(), {
+    status: 'WARN',
+    problems: [{ kind: 'upgradeUnfinished', isClusterWide: true }]
+  })
+  await upgrade('c', undefined)
 })
 
 t.test('after a quorum loss, the survivor names the nodes to start', async t => {

@@ -114,6 +114,7 @@ export class MemoryNode implements PeerConnectivity {
     )
     this.cluster = new Cluster({
       schema: nodes.schemas.get(name),
+      version: nodes.versions.get(name),
       describe: () => this.describe(),
       eventStore: this.eventStore,
       sequencer: this.consensus,

@@ -22,6 +22,8 @@ export class MemoryNodes {
   readonly fatals: string[] = []
   /** Change schemas by node name, to simulate other server versions. Takes effect at the node's next start. */
   readonly schemas = new Map<string, FieldVersions>()
+  /** The releases that nodes report, by node name. Takes effect at the node's next start. */
+  readonly versions = new Map<string, string>()
   /** Segment sizes by node name; the default is 64 KiB. Takes effect at the node's next start. */
   readonly segmentBytes = new Map<string, number>()
   readonly #nodes = new Map<string, MemoryNode>()

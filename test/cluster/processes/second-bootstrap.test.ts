@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 
 const [FIRST, SECOND, THIRD] = ['node-1', 'node-2', 'node-3'] as const
@@ -60,8 +60,10 @@ t.test(
     await nodes.settled(SECOND)
     await cluster.append(SECOND, 'later', 1)
 
+    const { errors } = await nodes.run(THIRD, 'cluster')
+    const printed = /^Split brain.*: myelin (unregister-node .*)$/m.exec(errors)![1]!
     await nodes.kill(FIRST)
-    t.equal((await nodes.run(SECOND, 'unregister-node', '-n', FIRST)).exitCode, 0)
+    t.equal((await runMyelin(printed.split(' '))).exitCode, 0)
     await until(
       'the original cluster has removed the node',
       async () => (await nodes.run(SECOND, 'cluster')).errors === ''

@@ -41,6 +41,11 @@ export class Security {
     this.operator = { tls: { ca, rejectUnauthorized: true }, token: ADMIN_TOKEN }
   }
 
+  /** The certificate file of the CA, for `--cacert`. */
+  get authorityFile(): string {
+    return this.#authority.file
+  }
+
   remove(): void {
     rmSync(this.#directory, { recursive: true, force: true })
   }

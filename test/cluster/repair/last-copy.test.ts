@@ -50,7 +50,8 @@ t.test(
     t.same(await eventually(() => tiered.read('a', 13)), range(13, COUNT))
     t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
       severity: 'broken',
-      remedy: /myelin repair -c orders .*--from DIRECTORY.*--accept-loss/
+      remedy:
+        /--from with its path to "myelin repair -c orders -S \S+".*repair -c orders --accept-loss -S \S+$/
     })
     await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
     await tiered.restart('a')

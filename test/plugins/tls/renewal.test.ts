@@ -191,6 +191,34 @@ t.test(
   }
 )
 
+t.test('reports an intermediate certificate that expires before the certificate and its root', async t => {
+  const day = 24 * 60 * 60_000
+  const { directory, authority, ports } = await served(t)
+  const intermediate = authority.issue({
+    name: 'Intermediate',
+    use: 'authority',
+    hosts: [],
+    days: 30,
+    nowMs: Date.now() - 25 * day
+  })
+  const leaf = issueCertificate(
+    { name: 'leaf', hosts: ['localhost'], use: 'node', days: 100, nowMs: Date.now() },
+    intermediate
+  )
+  writeFileSync(join(directory, 'node.pem'), leaf.certificate + intermediate.certificate)
+  writeFileSync(join(directory, 'node.key'), leaf.key)
+  await eventually(
+    () => ports.ports.every(({ material }) => material.intermediates.length === 1),
+    'the chain is reloaded'
+  )
+  const problemsAfter = async (days: number) =>
+    (await tlsHealth(ports, { ...systemClock, now: () => Date.now() + days * day }).check()).problems ?? []
+  const expected = { title: /Intermediate for the grpc and internal ports/, remedy: /node\.pem/ }
+  t.match(await problemsAfter(0), [{ ...expected, kind: 'certificateExpiring', severity: 'degraded' }])
+  t.match(await problemsAfter(6), [{ ...expected, kind: 'certificateExpired', severity: 'broken' }])
+  t.same(await problemsAfter(-10), [])
+})
+
 t.test('the CA for client certificates can be replaced without a restart', async t => {
   const {
     directory,

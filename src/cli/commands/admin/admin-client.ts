@@ -42,7 +42,7 @@ const EVENT_STREAM = 'text/event-stream'
 /** Idle timeout for streams. The server sends a keep-alive comment every 15 s. */
 const SILENCE_MS_MAX = 60_000
 const NO_TOKEN =
-  "Pass a token with -t, or run the command on the node's machine, from the node's working directory"
+  "Pass a token with -t, or run the command on the node's machine, from the node's working directory. MYELIN_TOKEN can hold the token instead of -t"
 const MISSING_NODE_WARNINGS = {
   [MISSING_NODE_HEADERS.silent]: 'did not respond, so its data is missing',
   [MISSING_NODE_HEADERS.older]: 'runs an older release, so its data may be incomplete'

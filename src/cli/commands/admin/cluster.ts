@@ -1,30 +1,37 @@
 import type { NodeJson } from '../../../api/index.js'
 import type { HealthReport } from '../../../cluster/index.js'
 import type { AdminCommand } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
 import { type AdminClient, HttpStatusError } from './admin-client.js'
 import { sortedTable } from './table.js'
+import { formatTlsOptions } from './tls-options.js'
 
 /** Prints the table to standard output, where scripts parse it, and any health findings to standard error. */
 export const cluster: AdminCommand = {
   name: 'cluster',
   summary: 'list the nodes of the cluster, and report any problems',
   failureCode: 1,
-  run: async (_args, client, warn) => {
+  run: async (args, client, warn) => {
     const text = await client.list<NodeJson>('/v1/public', nodes =>
       sortedTable(
         { Name: 40, Hostname: 40, 'gRPC Port': -10, 'HTTP Port': -10, Connected: 0 },
         nodes.map(node => [node.name, node.hostName, node.grpcPort, node.httpPort, node.connected ? '*' : ''])
       )
     )
-    for (const finding of await findings(client)) warn(formatFinding(finding))
+    for (const finding of await findings(client)) warn(formatFinding(finding, args))
     return text
   }
 }
 
-/** Formats a health finding as one line. */
-export function formatFinding({ title, meaning, remedy, since }: HealthReport['findings'][number]): string {
+/** Formats a health finding as one line. Its commands get the TLS options of the current command, because they need them too. */
+export function formatFinding(
+  { title, meaning, remedy, since }: HealthReport['findings'][number],
+  args: ParsedArguments
+): string {
+  const options = formatTlsOptions(args)
   // No final period, because most remedies end with a command that operators copy.
-  return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}`
+  const line = `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}`
+  return line.replace(/ -S '?https:/g, server => options + server)
 }
 
 async function findings(client: AdminClient): Promise<HealthReport['findings']> {

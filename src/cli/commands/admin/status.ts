@@ -19,14 +19,14 @@ export const status: AdminCommand = {
   description:
     'The exit code is 0 for OK, 1 for WARNING (everything works, but the cluster is at risk), 2 for CRITICAL, and 3 for UNKNOWN (the node does not respond, or rejects the request).',
   failureCode: EXIT_CODES.UNKNOWN,
-  run: async (_args, client) => {
+  run: async (args, client) => {
     const found = await fetchStatus(client).catch(
       ({ message }: Error): Status => ({ status: 'UNKNOWN', summary: message })
     )
     const { status, summary, findings = [] } = found
     const lines = client.isJson
       ? [JSON.stringify({ ...found, findings })]
-      : [`${status} - ${summary}`, ...findings.map(formatFinding)]
+      : [`${status} - ${summary}`, ...findings.map(finding => formatFinding(finding, args))]
     return { text: `${lines.join('\n')}\n`, exitCode: EXIT_CODES[status] }
   }
 }

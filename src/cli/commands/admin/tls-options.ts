@@ -1,6 +1,9 @@
 import { readFileSync } from 'node:fs'
 import type { SecureContextOptions } from 'node:tls'
+import { shellQuote } from '../../../kernel/index.js'
 import type { ParsedArguments } from '../../options.js'
+
+const FILE_OPTIONS = ['cacert', 'cert', 'key']
 
 export interface ClientTls
   extends Pick<SecureContextOptions, 'ca' | 'cert' | 'key' | 'allowPartialTrustChain'> {
@@ -10,7 +13,7 @@ export interface ClientTls
 
 /** Builds the TLS options for a command, reading the certificate and key files. */
 export function tlsOptions(args: ParsedArguments): ClientTls {
-  const [ca, cert, key] = ['cacert', 'cert', 'key'].map(name => contentOf(args, name))
+  const [ca, cert, key] = FILE_OPTIONS.map(name => contentOf(args, name))
   if (key !== undefined && cert === undefined)
     throw new Error('--key requires --cert, the matching certificate')
   // As in curl, the --cert file may also contain the key.
@@ -21,6 +24,13 @@ export function tlsOptions(args: ParsedArguments): ClientTls {
     ...(ca && { ca }),
     ...(cert && { cert, key: key ?? cert })
   }
+}
+
+/** Returns the TLS options of a command as they would be typed into a shell, each with a leading space. */
+export function formatTlsOptions(args: ParsedArguments): string {
+  const files = FILE_OPTIONS.filter(name => args.text(name) !== undefined)
+  const options = files.map(name => ` --${name} ${shellQuote(args.required(name))}`)
+  return options.join('') + (args.has('insecure-ssl') ? ' -i' : '')
 }
 
 /** Explains a TLS error and suggests the option that fixes it. Returns undefined for any other error. */

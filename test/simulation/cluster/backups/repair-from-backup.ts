@@ -53,7 +53,7 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
 
   const advisedNode = () => {
     const remedies = source.serving!.administration.health().findings.map(({ remedy }) => remedy)
-    return /myelin repair -c \S+ -S http:\/\/(\w+):\d+ --from/.exec(remedies.join())?.[1]
+    return /--from with its path to "myelin repair -c \S+ -S http:\/\/(\w+):/.exec(remedies.join())?.[1]
   }
   const endMs = world.clock.now + ADVICE_MS_MAX
   while (!isRepaired() && advisedNode() === undefined) {

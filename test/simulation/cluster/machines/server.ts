@@ -124,6 +124,7 @@ export class Server {
       }
     )
     this.cluster = new Cluster({
+      formation: this.#wait,
       describe,
       eventStore: this.eventStore,
       sequencer: this.consensus,
@@ -142,7 +143,7 @@ export class Server {
       markers: new MarkerFiles(this.#control, STATE_DIRECTORY),
       exit: (_reason, error) => onFatal(error)
     })
-    this.administration = new ClusterAdministration({ cluster: this.cluster, wait: this.#wait })
+    this.administration = new ClusterAdministration({ cluster: this.cluster })
     this.access = new ClusterAccess(this.cluster, new PasswordHasher())
     this.backups = new BackupService({
       node: name,

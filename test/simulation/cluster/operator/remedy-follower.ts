@@ -87,7 +87,8 @@ export class RemedyFollower {
       )
       return this.#continueAlone(world.machine(survivor), context)
     }
-    const [, corrupt, holder] = /myelin repair -c (\S+) -S http:\/\/(\w+):\d+ --from/.exec(remedy) ?? []
+    const [, corrupt, holder] =
+      /--from with its path to "myelin repair -c (\S+) -S http:\/\/(\w+):/.exec(remedy) ?? []
     if (holder !== undefined) return this.#repairFromOldDisk(world.machine(holder), corrupt!)
     const [, rolledBack] = /^Stop (\w+), move only its journal directory elsewhere/.exec(remedy) ?? []
     if (rolledBack !== undefined) {

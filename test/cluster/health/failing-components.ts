@@ -1,0 +1,88 @@
+import type { Test } from 'tap'
+import { diskSpaceHealth } from '../../../plugins/cluster/disk-space.js'
+import { retentionHealth } from '../../../plugins/cluster/retention-status.js'
+import { upgradeHealth } from '../../../plugins/cluster/upgrade-health.js'
+import { configurationHealth } from '../../../plugins/cluster/warnings.js'
+import { eventStoreHealth } from '../../../plugins/eventstore/health.js'
+import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
+import { processorHealth } from '../../../plugins/messaging/processor-health.js'
+import { routerHealth } from '../../../plugins/messaging/router-health.js'
+import { peersHealth } from '../../../plugins/peers/health.js'
+import { stateStoreHealth } from '../../../plugins/rocksdb/health.js'
+import { tlsHealth } from '../../../plugins/tls/expiry.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { createSettings } from '../../../src/kernel/config/index.js'
+import { type HealthCheck, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { smallAdmission, testOwner } from '../../support/admission.js'
+
+const DAY_MS = 86_400_000
+
+/**
+ * Returns the real health components, each looking at a faulty input that would be slow or impossible to produce in a server. All problems
+ * concern the context `x`, or none. `properties` must enable TLS, with a certificate that is valid for 100 days.
+ */
+export async function failingComponents(
+  t: Test,
+  properties: Readonly<Record<string, string>>
+): Promise<HealthCheck[]> {
+  const tls = new TlsPorts({ clock: systemClock, log: silentLogger, checkIntervalMs: 0 })
+  await tls.start(
+    portConfigs(createSettings({ ...properties, 'axoniq.axonserver.hostname': 'localhost' }, '/'))
+  )
+  t.teardown(() => tls.stop())
+  const inDays = (days: number) => ({ ...systemClock, now: () => Date.now() + days * DAY_MS })
+  const { config, material } = tls.ports[0]!
+  let nowMs = 0
+  const hurried = { ...systemClock, monotonicMs: () => (nowMs += 60_000) }
+  const handler = {
+    kind: 'command',
+    context: 'x',
+    clientId: '1@shop',
+    componentName: 'shop',
+    responses: 0,
+    hasUnfinishedMessages: true
+  }
+  const handlers = [0, 100].map(sentSinceResponse => ({
+    ...handler,
+    sentSinceResponse,
+    queue: { waiting: 1, permits: 0 }
+  }))
+  const router = routerHealth('command', { handlers: () => handlers } as never, hurried)
+  await router.check()
+  const streams = { failing: () => [{ id: 'mail', segment: 0, error: 'boom' }] }
+  const admission = smallAdmission()
+  admission.memory.reserve(testOwner('1@shop', 'x')).refuse(1)
+  return [
+    admission,
+    { name: 'thirdParty', check: () => ({ status: 'WARN' }) },
+    router,
+    diskSpaceHealth({ stores: () => new Map([['state', '/']]), thresholdBytes: Number.MAX_SAFE_INTEGER }),
+    diskSpaceHealth({ stores: () => new Map([['state', '/dev/null/data']]), thresholdBytes: 0 }),
+    stateStoreHealth({ info: {}, get: async () => {}, writeFailure: 'EIO' } as never),
+    tlsHealth(tls, inDays(90)),
+    tlsHealth({ ports: [{ config, material, reloadError: 'The key does not match' } as never] }, inDays(101)),
+    processorHealth({
+      processors: { failing: () => [{ context: 'x', name: 'orders', clientId: '1@shop' }] }
+    } as never),
+    streamHealth({ stores: () => [{ name: 'x', feature: () => streams }] } as never),
+    upgradeHealth({ reports: { versions: () => [{ node: 'a', version: '1' }, { node: 'b' }] } } as never),
+    peersHealth({ peers: () => [{ node: 'c', isConnected: false }] } as never),
+    retentionHealth({ retention: { status: () => [{ context: 'x', problem: 'EIO' }] } } as never),
+    eventStoreHealth({
+      corruptContexts: [['x', 'bad checksum']],
+      stores: () => [],
+      unavailable: { list: () => [] }
+    } as never),
+    configurationHealth(
+      createSettings(
+        {
+          ...properties,
+          'axoniq.axonserver.accesscontrol.enabled': false,
+          'axoniq.axonserver.ssl.client-auth': 'require',
+          'axoniq.axonserver.ssl.internal-client-auth': 'none'
+        },
+        '/'
+      )
+    )
+  ]
+}
