@@ -46,6 +46,12 @@ const ATTACK_TIMEOUT_MS = 300_000
 const OUTCOMES_UNDER_LOAD = ['OK', 'AXONIQ-1900', 'HTTP 429', 'closed']
 /** A flood of messages on one stream may also exceed the limits of a message or a transaction. */
 const TOO_LARGE = ['too large', 'AXONIQ-2001', 'AXONIQ-2002']
+/** The errors with which these methods reject a duplicate, which only a flood produces. */
+const DUPLICATE_ERRORS: Readonly<Record<string, string>> = {
+  'event.EventTransformationService/StartTransformation': 'AXONIQ-0001',
+  'query.QueryService/Subscription': 'AXONIQ-5007',
+  'streams.PersistentStreamService/OpenStream': 'AXONIQ-2311'
+}
 const DENIALS = ['AXONIQ-1000', 'AXONIQ-1001', 'HTTP 401', 'HTTP 403']
 /** These methods also respond with a denial if the credentials in the request are wrong. */
 const CHECKS_CREDENTIALS = /AuthenticationService/
@@ -87,7 +93,7 @@ class Fuzzer {
         attack => random.chance(shares[attack.kind]) && isSelected(attack)
       )
       if (attacks.length === 0 && !isSelected(target.example)) continue
-      const expected = new Set(OUTCOMES_UNDER_LOAD)
+      const expected = new Set(OUTCOMES_UNDER_LOAD.concat(DUPLICATE_ERRORS[target.name] ?? []))
       for (const attack of [target.example, ...attacks]) await this.#escalate(target, attack, expected)
     }
     this.#findings.push(...(await this.#checkReleased()))
