@@ -38,7 +38,7 @@ export interface RetentionPolicy {
   readonly ignoresDeleted: boolean
 }
 
-/** Every node keeps the properties of all contexts in memory, and a context's own administrator may set them. */
+/** Every node keeps the properties of all contexts in memory, and writes them with every checkpoint of the cluster metadata. */
 const CHARACTERS_MAX = 64 * 1024
 
 const characters = (properties: Properties) =>
