@@ -57,11 +57,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
       return SUCCESS_CONFIRMATION
     }),
-    flowControlledMethod(
-      `${SERVICE}/ListAggregateEvents`,
-      'LIST_EVENTS',
-      { ...options, snapshotsIn: 'firstBatch' },
-      (request, call) => aggregateEvents(store(call), request, call)
+    flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
+      aggregateEvents(store(call), request, call)
     ),
     flowControlledMethod(
       `${SERVICE}/ListAggregateSnapshots`,

@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/kernel/index.js'
+import type { Clock, Loan } from '../../src/kernel/index.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { retainableSlice } from '../../src/wire/http2/index.js'
 import { admit, ServerError } from '../../src/wire/index.js'
@@ -26,11 +26,12 @@ type Outcome = 'sent' | 'largeFollows' | 'over'
 
 /**
  * Sends a streaming response in batches, only as fast as the client reads it. Fails the call with AXONIQ-6002 if the client reads nothing
- * for `stallTimeoutMs`. An empty batch signals that the next batch contains a large event.
+ * for `stallTimeoutMs`. An empty batch signals that the next batch contains a large event or a snapshot.
  */
 export class FlowControlledStream implements StreamListener {
   #cancelled = false
   #hasBackpressure = false
+  #loan: Loan | undefined
   /** Ends the current wait for memory or for the client. */
   #resume: (() => void) | undefined
 
@@ -67,34 +68,41 @@ export class FlowControlledStream implements StreamListener {
     try {
       const batchBytes = snapshotsIn === 'everyBatch' ? messageBytesMax : BATCH_BYTES
       let outcome: Outcome = snapshotsIn === undefined ? 'sent' : 'largeFollows'
-      while (outcome !== 'over')
+      while (outcome !== 'over') {
         outcome = await this.#sendBatch(batches, outcome === 'sent' ? batchBytes : messageBytesMax)
+        if (outcome === 'sent' && this.#hasBackpressure && !this.#cancelled) await this.#awaitClient()
+      }
     } finally {
+      this.#repay()
       await batches.return?.()
     }
   }
 
   async #sendBatch(batches: Batches, bytes: number): Promise<Outcome> {
     if (this.#cancelled) return 'over'
-    const loan = this.call.memory.borrow(bytes, () => this.#resume?.())
-    let idle: Promise<void> | undefined
-    try {
-      if (!loan.isGranted) await this.#awaitLoan()
-      if (this.#cancelled) return 'over'
-      const batch = await batches.next()
-      if (batch.done || this.#cancelled) return 'over'
-      if ('until' in batch.value) idle = batch.value.until
-      else if (batch.value.length === 0) return 'largeFollows'
-      // Write the whole batch despite backpressure. Messages held back here would not be charged to anyone.
-      else
-        for (const message of batch.value)
-          this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
-    } finally {
-      loan.repay()
+    this.#loan ??= this.call.memory.borrow(bytes, () => this.#resume?.())
+    if (!this.#loan.isGranted) await this.#awaitLoan()
+    if (this.#cancelled) return 'over'
+    const batch = await batches.next()
+    if (batch.done || this.#cancelled) return 'over'
+    if ('until' in batch.value) {
+      this.#repay()
+      await batch.value.until
+      return 'sent'
     }
-    if (idle !== undefined) await idle
-    if (this.#hasBackpressure && !this.#cancelled) await this.#awaitClient()
-    return 'sent'
+    // Write the whole batch despite backpressure. Messages held back here would not be charged to anyone.
+    for (const message of batch.value)
+      this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
+    const outcome = batch.value.length === 0 ? 'largeFollows' : 'sent'
+    // A small batch is usually the last one. Keeping the loan saves queueing again, only to find that out.
+    if (outcome !== 'sent' || bytes !== BATCH_BYTES || this.#hasBackpressure || this.options.isEndless)
+      this.#repay()
+    return outcome
+  }
+
+  #repay(): void {
+    this.#loan?.repay()
+    this.#loan = undefined
   }
 
   #awaitLoan(): Promise<void> {

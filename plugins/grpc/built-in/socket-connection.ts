@@ -22,6 +22,8 @@ const SLICE_BYTES = 2048
 export const READ_MS_MAX = 10
 /** Once that time is used up, a connection still gets this much for a new chunk, so that light clients do not wait for heavy ones. */
 const TURN_MS = 2
+/** Shorter reads are not counted, because counting the first read of an iteration schedules a task. */
+const NEGLIGIBLE_MS = 0.25
 /** A chunk of this size means that more input is waiting. Unless the socket is paused, Node.js reads up to 32 of them at once. */
 const FULL_CHUNK_BYTES = 16 * 1024
 
@@ -136,7 +138,7 @@ export class SocketConnection implements ByteSink {
       return true
     } finally {
       const elapsedMs = this.options.nowMs() - startMs
-      if (elapsedMs > 0) budget.spend(elapsedMs)
+      if (elapsedMs > (budget === this.options.readBudget ? NEGLIGIBLE_MS : 0)) budget.spend(elapsedMs)
     }
   }
 }

@@ -153,8 +153,9 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     this.#rerouteAll(queue)
   }
 
-  protected releaseMessages({ queue }: CommandHandlerStream, reason: string): void {
+  protected releaseMessages({ queue }: CommandHandlerStream, reason: string, onReleased: () => void): void {
     this.closeQueue(queue, reason)
+    onReleased()
   }
 
   #receive(head: ScannedCommand, command: Buffer, caller: CommandCaller): PendingCommand {

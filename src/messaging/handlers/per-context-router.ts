@@ -90,8 +90,10 @@ export abstract class PerContextRouter<
       if (others === 0) this.streamsPerClient.delete(stream.clientId)
       else this.streamsPerClient.set(stream.clientId, others)
     }
-    this.releaseMessages(stream, reason)
-    for (const observer of this.observers) observer.closed(stream, reason)
+    // Other nodes must hear about the stream's messages first, because those records refer to the stream.
+    this.releaseMessages(stream, reason, () => {
+      for (const observer of this.observers) observer.closed(stream, reason)
+    })
   }
 
   /** Terminates all streams of the context. */
@@ -111,6 +113,6 @@ export abstract class PerContextRouter<
   protected abstract addRoute(handler: H, registration: HandlerRegistration): void
   /** Reroutes the messages that are still queued for `handler`. */
   protected abstract rerouteQueued(handler: H): void
-  /** Reroutes or fails all unfinished messages of a closed stream. */
-  protected abstract releaseMessages(stream: S, reason: string): void
+  /** Reroutes or fails all unfinished messages of a closed stream, and then calls `onReleased`, possibly in a later tick. */
+  protected abstract releaseMessages(stream: S, reason: string, onReleased: () => void): void
 }

@@ -80,17 +80,19 @@ export class QueryContextRouter
     this.shared.scheduler.forEach(this.name, this.#rerouteInSteps(handler))
   }
 
-  protected releaseMessages(stream: QueryHandlerStream, reason: string): void {
+  protected releaseMessages(stream: QueryHandlerStream, reason: string, onReleased: () => void): void {
     stream.queue.drain()
     const tasks = [...stream.tasks]
     stream.tasks.clear()
     const { isMoving } = stream
     // This may take several ticks, because selecting among thousands of instances is slow.
-    this.shared.scheduler.forEach(this.name, tasks, task => {
-      if (task.isWaiting && isMoving) task.returned()
-      else task.handlerLost(reason)
-    })
+    function* inSteps(): Iterable<void> {
+      for (const task of tasks) yield task.isWaiting && isMoving ? task.returned() : task.handlerLost(reason)
+      onReleased()
+    }
     this.subscriptions.handlerClosed(stream, reason)
+    if (tasks.length === 0) onReleased()
+    else this.shared.scheduler.forEach(this.name, inSteps())
   }
 
   *#rerouteInSteps(handler: QueryHandler): Iterable<void> {

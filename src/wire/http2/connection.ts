@@ -29,6 +29,8 @@ export interface ConnectionOptions extends KeepaliveOptions, StreamManagerOption
 
 /** A flow-control window below this size counts as tiny. An attacker can keep its window tiny to split a response into many frames. */
 const TINY_WINDOW_BYTES = 64
+/** Reading the clock after every frame would cost 1% of a small call. */
+const FRAMES_PER_CHECK = 4
 
 /**
  * The server side of one HTTP/2 connection (RFC 9113). It performs no I/O and has no timers: the owner of the socket drives it by calling
@@ -94,9 +96,9 @@ export class Http2Connection {
     this.#liveness.hasReceived = true
     const reader = this.#reader
     try {
-      while (!this.#isClosed && reader.next()) {
+      for (let frames = 0; !this.#isClosed && reader.next(); frames++) {
         this.#onFrame(reader)
-        if (this.options.nowMs() < untilMs) continue
+        if (frames % FRAMES_PER_CHECK !== 0 || this.options.nowMs() < untilMs) continue
         this.#afterInput ??= []
         return false
       }

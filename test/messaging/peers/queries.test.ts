@@ -293,3 +293,19 @@ t.test('a reconnecting handler may respond to a remote query on its new stream',
   cluster.network.settle()
   t.same([caller.results, caller.outcome], [['answer'], 'ended'])
 })
+
+t.test(
+  'all queries from another node fail when their handler leaves, even if that takes several ticks',
+  async t => {
+    const cluster = new TestCluster(['a', 'b'])
+    const { stream } = new Handler(cluster.get('a').queries, { permits: 1000 })
+    await cluster.settle()
+    const callers = Array.from({ length: 800 }, () => new Caller())
+    for (const [i, caller] of callers.entries())
+      cluster.get('b').queries.query('default', queryRequest({ id: `${i}` }), caller)
+    await cluster.settle()
+    stream.close('left')
+    await cluster.settle()
+    t.equal(callers.filter(({ results }) => results.join() === 'AXONIQ-4001').length, callers.length)
+  }
+)

@@ -185,18 +185,18 @@ t.test(
 )
 
 t.test('ListEvents: paused streams do not block the reads and appends of their connection', async t => {
-  const { client, memory } = await serveEvents(t, { memoryBytesMax: 64 * MIB })
+  const { client, memory } = await serveEvents(t, { memoryBytesMax: 128 * MIB })
   await client.append([...[0, 1, 2].map(i => testEvent('large', i, 2 * MIB)), event('small', 0)])
-  for (let i = 0; i < 40; i++) {
+  for (let i = 0; i < 60; i++) {
     const paused = client.track()
     paused.call.pause()
     paused.send({ numberOfPermits: 10 })
   }
   await eventually(
-    () => memory.used > 28 * MIB && memory.node.borrowed === 0 && memory.waiting > 0,
+    () => memory.used > 60 * MIB && memory.node.borrowed === 0 && memory.waiting > 0,
     'the streams have used up their memory'
   )
-  await client.append([testEvent('large', 3, 3 * MIB)])
+  await client.append([testEvent('large', 3, 2 * MIB)])
   t.equal((await client.aggregate({ aggregateId: 'small', allowSnapshots: true })).length, 1)
 })
 

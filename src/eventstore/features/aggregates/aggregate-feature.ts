@@ -34,6 +34,7 @@ const NEVER_CANCELLED: Cancellable = { cancelled: false }
 /** What the aggregate API uses from the snapshot and DCB features. */
 export interface AggregateDeps {
   readonly snapshots: {
+    has(aggregateId: string): Promise<boolean>
     newest(
       aggregateId: string,
       to: number
@@ -86,7 +87,7 @@ export class AggregateApi {
 
   /**
    * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). If the request starts at 0 and allows snapshots, the newest
-   * snapshot comes first and replaces the events that it covers.
+   * snapshot comes first and replaces the events that it covers. An empty batch announces a snapshot or a large event.
    */
   async *events(request: AggregateEventsRequest, caller = NEVER_CANCELLED): AsyncGenerator<Buffer[]> {
     if (!isValidAggregateId(request.aggregateId)) return
@@ -95,7 +96,10 @@ export class AggregateApi {
     const { aggregateId, maxSequence } = request
     const to = maxSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
     let from = Math.max(0, request.initialSequence)
-    if (request.allowSnapshots && from === 0) from = yield* this.#newestSnapshot(aggregateId, to)
+    if (request.allowSnapshots && from === 0 && (await this.deps.snapshots.has(aggregateId))) {
+      yield []
+      from = yield* this.#newestSnapshot(aggregateId, to)
+    }
     // Read `classicEnd` before the classic events. Otherwise, if the context were converted to DCB during the read, the last classic events
     // would be skipped.
     const { classicEnd } = this.state.current

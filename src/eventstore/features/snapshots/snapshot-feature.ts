@@ -72,6 +72,11 @@ export class SnapshotApi {
     return this.state.read(({ stored }) => stored.range(aggregateId, range))
   }
 
+  /** Returns whether an aggregate has any snapshots, without a read barrier. */
+  has(aggregateId: string): Promise<boolean> {
+    return this.state.read(async ({ stored }) => stored.has(aggregateId))
+  }
+
   /** Returns the newest snapshot with a sequence number of at most `to`, without a read barrier. */
   newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
     return this.state.read(({ stored }) => stored.newest(aggregateId, to))

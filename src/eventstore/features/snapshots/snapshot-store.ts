@@ -67,11 +67,14 @@ export class SnapshotStore {
     return items.map(({ suffix }) => suffix.toString())
   }
 
+  /** Returns whether an aggregate has any snapshots. */
+  has(aggregateId: string): boolean | Promise<boolean> {
+    return this.count > 0 && (this.#presenceCache.get(aggregateId) ?? this.#loadPresence(aggregateId))
+  }
+
   /** Returns the newest snapshot with a sequence number of at most `to`. */
   async newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
-    if (this.count === 0) return undefined
-    const present = this.#presenceCache.get(aggregateId) ?? (await this.#loadPresence(aggregateId))
-    if (!present) return undefined
+    if (!(await this.has(aggregateId))) return undefined
     const [newest] = await this.range(aggregateId, { from: 0, to, limit: 1 })
     return newest
   }
