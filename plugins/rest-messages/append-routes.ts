@@ -58,11 +58,11 @@ export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
         }
       ),
       async handle(request) {
-        const exact = parseLossless<{ messages: LosslessMessage[] }>(request.text).messages
+        const exact = parseLossless<{ messages: LosslessMessage[] }>(request.text)
         const events: Buffer[] = []
         for (const [i, json] of request.body.messages.entries()) {
           if (i % EVENTS_PER_SLICE === EVENTS_PER_SLICE - 1) await yieldToEventLoop(clock)
-          events.push(encodeEvent(json, exact[i]!, clock.now()))
+          events.push(encodeEvent(json, () => exact().messages[i]!, clock.now()))
         }
         await singleResponse(calls.call(METHODS.appendEvent, events, request))
         return {}

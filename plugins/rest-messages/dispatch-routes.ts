@@ -1,11 +1,9 @@
 import { ContextHeader, Type } from '../../src/api/index.js'
-import type { Clock } from '../../src/kernel/index.js'
-import { CommandResponse } from '../../src/wire/generated/command.js'
-import { QueryResponse } from '../../src/wire/generated/query.js'
+import type { Clock, Reservation } from '../../src/kernel/index.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
-import { describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
-import { jsonChunks } from './json-chunks.js'
+import { chunksOfEach, describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
+import { CHUNK_LENGTH, jsonChunks } from './json-chunks.js'
 import { encodeCommand, encodeQuery, parseLossless, responseJson } from './message-json.js'
 import { METHODS, singleResponse } from './methods.js'
 import { CommandJson, Payload, QueryJson } from './schemas.js'
@@ -60,8 +58,7 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       async handle(request) {
         const command = encodeCommand(request.body, parseLossless(request.text), clock.now())
         const response = await singleResponse(calls.call(METHODS.dispatch, [command], request))
-        const chunks = jsonChunks(responseJson(CommandResponse, response))
-        return { type: 'application/json; charset=utf-8', body: [...chunks].join('') }
+        return { type: 'application/json; charset=utf-8', body: commandBody(response, request.memory) }
       }
     }),
     defineRoute({
@@ -78,12 +75,21 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       },
       handle(request) {
         const query = encodeQuery(request.body, parseLossless(request.text), clock.now())
-        return sseResponse(responseEvents(calls.call(METHODS.query, [query], request)), clock)
+        const events = chunksOfEach(calls.call(METHODS.query, [query], request), response =>
+          jsonSse(responseJson(response), request.memory)
+        )
+        return sseResponse(events, clock)
       }
     })
   ]
 }
 
-async function* responseEvents(responses: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  for await (const response of responses) yield* jsonSse(responseJson(QueryResponse, response))
+/** Returns a command's response as JSON. A large one is streamed, and stays charged until the request ends. */
+function commandBody(response: Buffer, memory: Reservation): string | AsyncIterable<string> {
+  const chunks = jsonChunks(responseJson(response), memory)
+  if (response.length <= CHUNK_LENGTH) return [...chunks].join('')
+  memory.charge(response.length)
+  return (async function* () {
+    yield* chunks
+  })()
 }

@@ -1,4 +1,4 @@
-import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
+import { type Clock, type Reservation, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
 import { toCallStatus } from '../../src/wire/grpc/index.js'
 import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
 import { jsonChunks } from './json-chunks.js'
@@ -34,8 +34,30 @@ export function formatSse(data: string, name?: string): string {
 }
 
 /** Yields one server-sent event whose data is `value` as JSON. `fields` are complete lines that precede the data. */
-export function jsonSse(value: unknown, fields = ''): Iterable<string> {
-  return jsonChunks(value, `${fields}data:`, '\n\n')
+export function jsonSse(value: unknown, memory: Reservation, fields = ''): Iterable<string> {
+  return jsonChunks(value, memory, `${fields}data:`, '\n\n')
+}
+
+/**
+ * Yields the chunks of each message, for at most `messagesMax` messages. A message is charged only until the next one is requested, so
+ * routes must use this instead of `for await`, whose suspended frame would retain the message while it waits for the next one.
+ */
+export async function* chunksOfEach(
+  messages: AsyncIterable<Buffer>,
+  toChunks: (message: Buffer) => Iterable<string>,
+  messagesMax = Number.POSITIVE_INFINITY
+): AsyncGenerator<string> {
+  const iterator = messages[Symbol.asyncIterator]()
+  async function* chunksOfNext(): AsyncGenerator<string, boolean> {
+    const { done, value } = await iterator.next()
+    if (!done) for (const chunk of toChunks(value)) yield chunk
+    return !done
+  }
+  try {
+    for (let count = 0; count < messagesMax; count++) if (!(yield* chunksOfNext())) return
+  } finally {
+    await iterator.return?.()
+  }
 }
 
 /** Formats an error as a server-sent event of type `error`. */

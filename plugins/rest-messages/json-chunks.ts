@@ -1,20 +1,45 @@
 import { StringDecoder } from 'node:string_decoder'
+import type { Reservation } from '../../src/kernel/index.js'
 
-const CHUNK_LENGTH = 64 * 1024
+export const CHUNK_LENGTH = 64 * 1024
+/** Estimated memory of one member or element, excluding its characters. */
+const MEMBER_BYTES = 128
 
 /**
  * Yields plain data as JSON between `prefix` and `suffix`, in chunks of moderate size. A `bigint` keeps all its digits, and a `Buffer`
  * becomes the string that it holds in UTF-8. Escaping can make a message six times as long, so a large one is never converted as a whole.
+ *
+ * `memory` is charged for `value` until the iteration ends. Buffers do not count: they must be views of a message that is charged already.
  */
-export function* jsonChunks(value: unknown, prefix = '', suffix = ''): Generator<string> {
-  let chunk = prefix
-  for (const text of jsonTexts(value)) {
-    chunk += text
-    if (chunk.length < CHUNK_LENGTH) continue
-    yield chunk
-    chunk = ''
+export function* jsonChunks(
+  value: unknown,
+  memory: Reservation,
+  prefix = '',
+  suffix = ''
+): Generator<string> {
+  const bytes = estimateDecodedBytes(value)
+  memory.charge(bytes)
+  try {
+    let chunk = prefix
+    for (const text of jsonTexts(value)) {
+      chunk += text
+      if (chunk.length < CHUNK_LENGTH) continue
+      yield chunk
+      chunk = ''
+    }
+    yield chunk + suffix
+  } finally {
+    memory.release(bytes)
   }
-  yield chunk + suffix
+}
+
+function estimateDecodedBytes(value: unknown): number {
+  if (typeof value === 'string') return 2 * value.length
+  if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return 0
+  let bytes = 0
+  for (const [name, member] of Object.entries(value))
+    bytes += MEMBER_BYTES + 2 * name.length + estimateDecodedBytes(member)
+  return bytes
 }
 
 function* jsonTexts(value: unknown): Generator<string> {

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import type { Infer } from '../../src/api/index.js'
-import { Command, type CommandResponse } from '../../src/wire/generated/command.js'
+import { Command } from '../../src/wire/generated/command.js'
 import {
+  ErrorMessage,
   type ProcessingInstruction,
   ProcessingKey,
   type SerializedObject
@@ -9,12 +10,13 @@ import {
 import { Event } from '../../src/wire/generated/event.js'
 import { QueryRequest } from '../../src/wire/generated/query.js'
 import {
-  type Codec,
   decodeMessage,
   ENTRIES_MAX,
   encodeMessage,
   encodeTypedMap,
+  LastFields,
   readEventContent,
+  readPayload,
   readTypedMap,
   type TypedValue
 } from '../../src/wire/index.js'
@@ -28,16 +30,18 @@ export interface LosslessMessage {
 
 /** Field numbers of `meta_data`. Use `event` for events, and `message` for commands, queries and their responses. */
 const META_DATA = { event: 7, message: 5 }
+/** Protobuf tags that `CommandResponse` and `QueryResponse` share. Their generated codecs would copy the payload. */
+const ResponseTag = { id: 10, errorCode: 18, error: 26, payload: 34, requestId: 58 } as const
 const QUERY_TIMEOUT_MS = 15_000
 
 /** Matches a string or a number in valid JSON. */
 const STRING_OR_NUMBER = /("[^"\\]*(?:\\.[^"\\]*)*")|(-?\d[\d.eE+-]*)/g
 
-/** Reparses a validated body so that each number becomes its source text. */
-export function parseLossless<Body = LosslessMessage>(text: string): Body {
-  return JSON.parse(
-    text.replace(STRING_OR_NUMBER, (_, string?: string, number?: string) => string ?? `"${number}"`)
-  )
+/** Reparses a validated body so that each number becomes its source text. This copies the body twice, so it happens only on first use. */
+export function parseLossless<Body = LosslessMessage>(text: string): () => Body {
+  const quote = (_: string, string?: string, number?: string) => string ?? `"${number}"`
+  let body: Body | undefined
+  return () => (body ??= JSON.parse(text.replace(STRING_OR_NUMBER, quote)) as Body)
 }
 
 /** Clamps to the safe integer range, because clients send `Long.MAX_VALUE` to mean "no limit". */
@@ -46,7 +50,11 @@ export function clampInteger(value: number): number {
 }
 
 /** Encodes a validated JSON event as an `Event` message. Numbers in the metadata come from `exact`, and `nowMs` is the default timestamp. */
-export function encodeEvent(json: Infer<typeof EventJson>, exact: LosslessMessage, nowMs: number): Buffer {
+export function encodeEvent(
+  json: Infer<typeof EventJson>,
+  exact: () => LosslessMessage,
+  nowMs: number
+): Buffer {
   const event = encodeMessage(Event, {
     ...commonFields(json, nowMs),
     aggregateIdentifier: json.aggregateIdentifier ?? '',
@@ -60,7 +68,7 @@ export function encodeEvent(json: Infer<typeof EventJson>, exact: LosslessMessag
 /** Like `encodeEvent`, for a `Command` message. */
 export function encodeCommand(
   json: Infer<typeof CommandJson>,
-  exact: LosslessMessage,
+  exact: () => LosslessMessage,
   nowMs: number
 ): Buffer {
   const command = encodeMessage(Command, {
@@ -73,7 +81,11 @@ export function encodeCommand(
 }
 
 /** Like `encodeEvent`, for a `QueryRequest` message. */
-export function encodeQuery(json: Infer<typeof QueryJson>, exact: LosslessMessage, nowMs: number): Buffer {
+export function encodeQuery(
+  json: Infer<typeof QueryJson>,
+  exact: () => LosslessMessage,
+  nowMs: number
+): Buffer {
   const query = encodeMessage(QueryRequest, {
     ...commonFields(json, nowMs),
     ...REST_CLIENT,
@@ -103,18 +115,18 @@ export function eventJson(bytes: Buffer): object {
 }
 
 /** Converts an encoded `CommandResponse` or `QueryResponse` to the input of `jsonChunks`. */
-export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): object {
-  const {
-    messageIdentifier,
-    requestIdentifier,
-    errorCode,
-    errorMessage: error,
-    payload
-  } = decodeMessage(codec, bytes)
+export function responseJson(bytes: Buffer): object {
+  const fields = new LastFields(bytes)
+  const error = fields.has(ResponseTag.error)
+    ? decodeMessage(ErrorMessage, fields.message(ResponseTag.error))
+    : undefined
+  const payload = fields.has(ResponseTag.payload)
+    ? readPayload(fields.message(ResponseTag.payload))
+    : undefined
   return {
-    messageIdentifier,
-    requestIdentifier,
-    errorCode,
+    messageIdentifier: fields.text(ResponseTag.id),
+    requestIdentifier: fields.text(ResponseTag.requestId),
+    errorCode: fields.text(ResponseTag.errorCode),
     errorMessage:
       error === undefined
         ? null
@@ -133,12 +145,17 @@ function commonFields({ messageIdentifier, timestamp, payload }: MessageJson, no
   }
 }
 
-function withMetaData(message: Buffer, field: number, json: MessageJson, exact: LosslessMessage): Buffer {
+function withMetaData(
+  message: Buffer,
+  field: number,
+  json: MessageJson,
+  exact: () => LosslessMessage
+): Buffer {
   const metaData = (json.metaData ?? {}) as Record<string, TypedValue>
   const scalars: [string, TypedValue][] = []
   for (const key of Object.keys(metaData)) {
     const value = metaData[key] as TypedValue
-    if (typeof value === 'number') scalars.push([key, exactNumber(exact.metaData![key]!)])
+    if (typeof value === 'number') scalars.push([key, exactNumber(exact().metaData![key]!)])
     else if (typeof value !== 'object') scalars.push([key, value])
   }
   return Buffer.concat([message, encodeTypedMap(field, scalars)])

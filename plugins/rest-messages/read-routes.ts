@@ -14,7 +14,7 @@ import {
   type RouteRequest,
   scanEvent
 } from '../../src/wire/index.js'
-import { describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
+import { chunksOfEach, describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
 import { clampInteger, eventJson } from './message-json.js'
 import { METHODS, REST_CLIENT } from './methods.js'
 import { EXAMPLE_EVENT } from './schemas.js'
@@ -105,8 +105,9 @@ async function* aggregateEvents(request: EventsRequest, calls: LocalCalls): Asyn
     maxSequence: 0,
     minToken: 0
   })
-  for await (const event of calls.call(METHODS.listAggregateEvents, [message], request))
-    yield* jsonSse(eventJson(event))
+  yield* chunksOfEach(calls.call(METHODS.listAggregateEvents, [message], request), event =>
+    jsonSse(eventJson(event), request.memory)
+  )
   if (!request.signal.aborted) yield END
 }
 
@@ -122,22 +123,22 @@ async function* snapshots(
     maxSequence,
     maxResults: 0
   })
-  for await (const snapshot of calls.call(METHODS.listAggregateSnapshots, [message], request)) {
+  yield* chunksOfEach(calls.call(METHODS.listAggregateSnapshots, [message], request), snapshot =>
     // The gRPC method treats a `maxSequence` of 0 as no limit.
-    if (scanEvent(snapshot).sequenceNumber <= maxSequence) yield* jsonSse(eventJson(snapshot))
-  }
+    scanEvent(snapshot).sequenceNumber <= maxSequence ? jsonSse(eventJson(snapshot), request.memory) : []
+  )
   if (!request.signal.aborted) yield END
 }
 
 async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Clock): AsyncGenerator<string> {
   const { query, headers } = request
   const lastEventId = String(headers['last-event-id'])
-  let remaining = clampInteger(query.maxEvents)
-  if (remaining <= 0) return
+  const eventsMax = clampInteger(query.maxEvents)
+  if (eventsMax <= 0) return
   const message = encodeMessage(GetEventsRequest, {
     ...REST_CLIENT,
     trackingToken: /^\d{1,15}$/.test(lastEventId) ? Number(lastEventId) : clampInteger(query.trackingToken),
-    numberOfPermits: remaining,
+    numberOfPermits: eventsMax,
     processor: '',
     blacklist: [],
     forceReadFromLeader: false
@@ -145,15 +146,13 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   const timeout = new AbortController()
   const timer = clock.after(Math.max(0, Math.min(TIMER_MS_MAX, 1000 * query.timeout)), () => timeout.abort())
   const caller = { ...request, signal: AbortSignal.any([request.signal, timeout.signal]) }
+  const toChunks = (response: Buffer) => {
+    const fields = new LastFields(response)
+    const id = `id:${fields.int64(WithTokenTag.token) + 1}\n`
+    return jsonSse(eventJson(fields.message(WithTokenTag.event)), request.memory, id)
+  }
   try {
-    for await (const response of calls.call(METHODS.listEvents, [message], caller)) {
-      const fields = new LastFields(response)
-      yield* jsonSse(
-        eventJson(fields.message(WithTokenTag.event)),
-        `id:${fields.int64(WithTokenTag.token) + 1}\n`
-      )
-      if (--remaining === 0) return
-    }
+    yield* chunksOfEach(calls.call(METHODS.listEvents, [message], caller), toChunks, eventsMax)
   } finally {
     timer.cancel()
   }

@@ -1,5 +1,5 @@
 import { type Infer, Type } from '../../src/api/index.js'
-import type { Clock } from '../../src/kernel/index.js'
+import type { Clock, Reservation } from '../../src/kernel/index.js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
@@ -12,7 +12,7 @@ import {
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
-import { describeSse, formatSse, formatSseError, jsonSse, sseResponse } from './event-stream.js'
+import { chunksOfEach, describeSse, formatSse, formatSseError, jsonSse, sseResponse } from './event-stream.js'
 import { METHODS } from './methods.js'
 
 /** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
@@ -61,11 +61,12 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     const signal = AbortSignal.any([request.signal, replaced.signal])
     try {
       let isComplete = false
-      for await (const response of calls.call(METHODS.queryEvents, [message], { ...request, signal })) {
-        for (const chunk of toServerEvent(response)) {
-          isComplete ||= chunk === DONE
-          yield chunk
-        }
+      const responses = calls.call(METHODS.queryEvents, [message], { ...request, signal })
+      for await (const chunk of chunksOfEach(responses, response =>
+        toServerEvent(response, request.memory)
+      )) {
+        isComplete ||= chunk === DONE
+        yield chunk
       }
       if (!isComplete && !signal.aborted) yield formatSse(INCOMPLETE, 'error')
     } catch (error) {
@@ -111,16 +112,16 @@ function encodeSearch(parameters: Infer<typeof SearchQuery>): Buffer {
   })
 }
 
-function toServerEvent(response: Buffer): Iterable<string> {
+function toServerEvent(response: Buffer, memory: Reservation): Iterable<string> {
   const row = readEmbeddedMessage(response, FIELDS.row)
   if (row === undefined) {
     const { data } = decodeMessage(QueryEventsResponse, response)
-    return data?.$case === 'columns' ? jsonSse(data.value.column, 'event:metadata\n') : [DONE]
+    return data?.$case === 'columns' ? jsonSse(data.value.column, memory, 'event:metadata\n') : [DONE]
   }
   const values = readTypedMap(row, FIELDS.values)
   const content =
     values.size === 0
       ? { deleted: true }
       : { sortValues: readTypedList(row, FIELDS.sort), value: Object.fromEntries(values) }
-  return jsonSse({ idValues: readTypedList(row, FIELDS.id), ...content }, 'event:row\n')
+  return jsonSse({ idValues: readTypedList(row, FIELDS.id), ...content }, memory, 'event:row\n')
 }

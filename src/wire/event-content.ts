@@ -50,7 +50,8 @@ export function readTagText(tag: Buffer): string {
   return `${fields.text(ENTRY_TAGS.key)}=${fields.text(ENTRY_TAGS.value)}`
 }
 
-function readPayload(payload: Buffer): SerializedObject {
+/** Decodes a `SerializedObject`. Its `data` is a view of `payload`. */
+export function readPayload(payload: Buffer): SerializedObject {
   const fields = new LastFields(payload)
   return {
     type: fields.text(PayloadTag.type),

@@ -14,7 +14,7 @@ export { type Codec, decodeMessage, encodeMessage } from './codec.js'
 export { ConnectionLimit } from './connection-limit.js'
 export { ConnectionShares } from './connection-shares.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
-export { type EventContent, readEventContent, readTagText } from './event-content.js'
+export { type EventContent, readEventContent, readPayload, readTagText } from './event-content.js'
 export {
   type AggregateKey,
   encodeAggregateFields,

@@ -113,6 +113,7 @@ export const SLOW_FILES = [
   'test/plugins/rest/dashboard-url.test.ts',
   'test/plugins/rest/http-listener.test.ts',
   'test/plugins/rest/login.test.ts',
+  'test/plugins/rest/message-memory.test.ts',
   'test/plugins/rest/operations.test.ts',
   'test/plugins/rest/page-route.test.ts',
   'test/plugins/rest/swagger-ui.test.ts',
