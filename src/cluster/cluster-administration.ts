@@ -35,6 +35,8 @@ export interface ClusterAdministrationOptions {
 
 /** Axon Framework's `AxonServerContainerUtils` names this node when it creates a context, whatever the node is really called. */
 const TEST_HELPER_NODE = 'axonserver'
+/** A join can take many seconds, and each request that waits behind it holds its memory. */
+const PENDING_INITIALISATIONS_MAX = 16
 
 /** Implements `Administration` on top of a `Cluster`, for the gRPC, HTTP and dashboard front ends. */
 export class ClusterAdministration implements Administration {
@@ -72,7 +74,7 @@ export class ClusterAdministration implements Administration {
   }
 
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
-    return this.#initialisation.run(async () => {
+    return this.#runInitialisation(async () => {
       for (const name of contexts) checkName(name)
       const { admin, record, changes, options } = this.options.cluster
       if (this.isInitialised) {
@@ -97,7 +99,7 @@ export class ClusterAdministration implements Administration {
 
   /** Bootstraps a cluster from a template. Does nothing if this node is already in a cluster. */
   applyTemplate(template: ClusterTemplate): Promise<void> {
-    return this.#initialisation.run(async () => {
+    return this.#runInitialisation(async () => {
       if (this.isInitialised) return
       const { cluster } = this.options
       const { randomId, describe } = cluster.options
@@ -107,7 +109,7 @@ export class ClusterAdministration implements Administration {
   }
 
   join(request: JoinOptions, signal?: AbortSignal): Promise<void> {
-    return this.#initialisation.run(async () => {
+    return this.#runInitialisation(async () => {
       signal?.throwIfAborted()
       await this.options.cluster.joiner.join(request)
     })
@@ -242,6 +244,15 @@ export class ClusterAdministration implements Administration {
       throw new ServerError('AXONIQ-2307', `${node} is not a member of context ${context}`)
     }
     return this.options.cluster.transferLeadership(record, node)
+  }
+
+  async #runInitialisation(task: () => Promise<void>): Promise<void> {
+    if (this.#initialisation.pending >= PENDING_INITIALISATIONS_MAX)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `${PENDING_INITIALISATIONS_MAX} requests to initialise or join a cluster are already pending on this node. Try again later`
+      )
+    await this.#initialisation.run(task)
   }
 
   /** In a cluster of one node, replaces `TEST_HELPER_NODE` with the name of that node. */

@@ -102,8 +102,21 @@ t.test('an invalid join is rejected before anything changes', async t => {
     { name: 'AbortError' },
     'an abandoned join does not start'
   )
+  const burst = Array.from({ length: 17 }, () => fresh.administration.join(request).catch(({ code }) => code))
+  t.same(await Promise.all(burst), [...Array(16).fill('AXONIQ-2501'), 'AXONIQ-1900'], 'the queue is bounded')
+  await t.rejects(fresh.administration.join(request), { code: 'AXONIQ-2501' })
   t.equal(a!.cluster.admin.metadata.snapshot(), before)
   t.equal(fresh.administration.isInitialised, false)
+})
+
+t.test('the number of pending membership changes is bounded', async t => {
+  const [a] = await createNodes(t).form('a')
+  const setMember = (group: string) =>
+    a!.administration.setMember(group, { node: 'a', role: 'PRIMARY' }).catch(({ code }) => code)
+  const outcomes = await Promise.all(Array.from({ length: 101 }, () => setMember('_admin')))
+  t.same(outcomes, [...Array(100).fill(undefined), 'AXONIQ-1900'])
+  t.equal(await setMember('nowhere'), 'AXONIQ-2108')
+  t.equal(await setMember('_admin'), undefined)
 })
 
 t.test('a node can join right after the leader of _admin has crashed', async t => {

@@ -18,6 +18,7 @@ export const ACCEPTED = { 202: { description: 'The change was accepted', schema:
 /** The error codes of a failed membership change. */
 export const MEMBERSHIP_CHANGE_ERRORS = [
   'AXONIQ-1301',
+  'AXONIQ-1900',
   'AXONIQ-2307',
   'AXONIQ-2309',
   'AXONIQ-2310',

@@ -13,7 +13,7 @@ const INIT = {
   operation: 'INIT_CLUSTER',
   details: 'Creates `_admin` and the first context. Repeating the request has no effect.',
   responses: ACCEPTED,
-  errors: ['AXONIQ-2306', 'AXONIQ-2308', ...CHANGE_ERRORS]
+  errors: ['AXONIQ-1900', 'AXONIQ-2306', 'AXONIQ-2308', ...CHANGE_ERRORS]
 } as const
 const FirstContext = Type.String({ description: 'Name of the first context', default: 'default' })
 
@@ -58,6 +58,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       errors: [
         'AXONIQ-1302',
         'AXONIQ-1500',
+        'AXONIQ-1900',
         'AXONIQ-2306',
         'AXONIQ-2307',
         'AXONIQ-2500',

@@ -51,7 +51,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
           schema: RepairResult
         }
       },
-      errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-7000', 'AXONIQ-9000', 'AXONIQ-9100'],
+      errors: ['AXONIQ-1302', 'AXONIQ-1900', 'AXONIQ-2100', 'AXONIQ-7000', 'AXONIQ-9000', 'AXONIQ-9100'],
       async handle({ body: { context, from, acceptLoss, forgetFolders } }) {
         const directory = from === undefined ? undefined : resolve(backupLocation, from)
         if (forgetFolders) await repair.forgetDirectories(context)

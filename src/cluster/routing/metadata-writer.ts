@@ -23,11 +23,15 @@ const AGREED_MS_MAX = 10_000
 const REMOVAL_MS_MAX = 3000
 /** The kinds of change that can remove a replica from a node. */
 const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember', 'unregisterNode']
+/** Each removal is checked together with all pending ones, so their total cost is quadratic. */
+const PENDING_REMOVALS_MAX = 100
 
 /** Submits metadata changes to the leader of `_admin`, which may be this node or another node. */
 export class MetadataWriter {
   /** Removals that have passed `#waitUntilSafe` but may not have been applied yet. */
   readonly #removals = new Set<MetadataChange>()
+  /** Also counts the removals that are still waiting to become safe. */
+  #pendingRemovals = 0
 
   constructor(private readonly options: MetadataWriterOptions) {}
 
@@ -67,14 +71,30 @@ export class MetadataWriter {
 
   /** Validates and proposes a change on the leader, and resolves with its log index. An invalid change never reaches the log. */
   async proposeLocally(change: MetadataChange): Promise<number> {
-    if (REMOVALS.includes(change.kind)) await this.#waitUntilSafe(change)
+    if (!REMOVALS.includes(change.kind)) return this.#propose(change)
+    if (this.#pendingRemovals >= PENDING_REMOVALS_MAX)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `Nothing was changed, because ${PENDING_REMOVALS_MAX} membership changes are already pending. Try again shortly`
+      )
+    this.#pendingRemovals++
     try {
-      const rejection = this.options.admin.metadata.check(change)
-      if (rejection !== undefined) throw rejection
-      return await this.options.admin.propose(change)
+      await this.#waitUntilSafe(change)
+      return await this.#propose(change)
     } finally {
+      this.#pendingRemovals--
       this.#removals.delete(change)
     }
+  }
+
+  #propose(change: MetadataChange): Promise<number> {
+    this.#validate(change)
+    return this.options.admin.propose(change)
+  }
+
+  #validate(change: MetadataChange): void {
+    const rejection = this.options.admin.metadata.check(change)
+    if (rejection !== undefined) throw rejection
   }
 
   /** Waits until the removal would leave every context with a quorum. Rejects with AXONIQ-2107 on timeout. */
@@ -83,7 +103,11 @@ export class MetadataWriter {
     const deadlineMs = clock.monotonicMs() + REMOVAL_MS_MAX
     for (;;) {
       const obstacle = this.#pendingRemoval(change) ?? this.#pendingElection(change)
-      if (obstacle === undefined) return void this.#removals.add(change)
+      if (obstacle === undefined) {
+        // An invalid removal must not be recorded, because every other removal in the same burst would pay for rejecting it again.
+        this.#validate(change)
+        return void this.#removals.add(change)
+      }
       if (clock.monotonicMs() >= deadlineMs)
         throw new ServerError('AXONIQ-2107', `Nothing was changed, because ${obstacle}`)
       await reports.waitForChange(RETRY_MS)

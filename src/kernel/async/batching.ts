@@ -10,12 +10,12 @@ const COOLDOWN_MS_MAX = 250
  * Implements group commit, for work that costs about the same for many items as for one. Returns a function that submits an item. Items
  * are collected while their batch waits for `mutex`. They are then passed in order to one call of `work`, and share its outcome.
  */
-export function batched<T>(
+export function batched<T, Result = void>(
   mutex: Mutex,
-  work: (items: readonly T[]) => Promise<void>
-): (item: T) => Promise<void> {
+  work: (items: readonly T[]) => Promise<Result>
+): (item: T) => Promise<Result> {
   const items: T[] = []
-  let next: Promise<void> | undefined
+  let next: Promise<Result> | undefined
   return item => {
     items.push(item)
     next ??= mutex.run(() => {

@@ -19,3 +19,20 @@ t.test('a recreated context can be repaired from its backup directory', async t 
   await t.resolves(node.cluster.repair.repair(CONTEXT, '/backups/monday'))
   t.equal(node.cluster.repair.status.corrupt.length, 0)
 })
+
+t.test('only a few repair commands may wait for the repair in progress', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  const { cluster, eventStore } = tiered.nodes.node('a')
+  let finish = () => {}
+  const running = new Promise<void>(resolve => {
+    finish = resolve
+  })
+  void eventStore.integrity.repairer.runExclusive(() => running)
+  const waiting = Array.from({ length: 16 }, () => cluster.repair.repair(CONTEXT))
+  await t.rejects(cluster.repair.repair(CONTEXT), { code: 'AXONIQ-1900' })
+  await t.rejects(cluster.repair.acceptLoss(CONTEXT), { code: 'AXONIQ-1900' })
+  await t.rejects(cluster.repair.forgetDirectories(CONTEXT), { code: 'AXONIQ-1900' })
+  finish()
+  await Promise.all(waiting)
+  await t.resolves(cluster.repair.repair(CONTEXT))
+})

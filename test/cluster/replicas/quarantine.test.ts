@@ -30,6 +30,21 @@ t.test(
   }
 )
 
+t.test('a burst of commands shares the scans of the quarantine', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  const { cluster, eventStore } = tiered.nodes.node('a')
+  const list = eventStore.quarantine.list.bind(eventStore.quarantine)
+  let scans = 0
+  eventStore.quarantine.list = () => {
+    scans++
+    return list()
+  }
+  const { quarantine } = cluster
+  const commands = () => [quarantine.list(), quarantine.purge('none'), quarantine.restore('none', 'again')]
+  await Promise.allSettled(Array.from({ length: 100 }, commands).flat())
+  t.ok(scans <= 4, `${scans} scans`)
+})
+
 t.test('the last intact copy is kept, and can be restored with its snapshots', async t => {
   const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
   const a = tiered.nodes.node('a')

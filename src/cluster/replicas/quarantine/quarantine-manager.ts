@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
 import type { QuarantinedEvents, QuarantinedRange, QuarantineEntry } from '../../../eventstore/index.js'
-import { DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
+import { batched, DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
 import { type DeletionEvidence, StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
@@ -42,7 +42,13 @@ const PRESERVED = 'an operator has requested that these files be preserved'
  */
 export class QuarantineManager {
   readonly #entries = new Map<string, EntryState>()
-  readonly #refreshMutex = new Mutex()
+  /**
+   * Reloads the entries. Scans never overlap, so that a slow one cannot overwrite the result of a newer one. All callers that arrive during
+   * a scan share the next one, so a burst of requests cannot queue up.
+   */
+  readonly #refresh = batched<void>(new Mutex(), () => this.#readEntries())
+  /** Returns the current entries. Concurrent callers share the result, because it may require reading a file of each entry. */
+  readonly list = batched<void, QuarantineStatus[]>(new Mutex(), () => this.#describeEntries())
   readonly #nextPoll: DelayedTask
 
   constructor(private readonly options: QuarantineManagerOptions) {
@@ -81,7 +87,7 @@ export class QuarantineManager {
     this.#nextPoll.stop()
   }
 
-  async list(): Promise<QuarantineStatus[]> {
+  async #describeEntries(): Promise<QuarantineStatus[]> {
     await this.#refresh()
     const statuses: QuarantineStatus[] = []
     for (const state of [...this.#entries.values()]) {
@@ -165,11 +171,6 @@ export class QuarantineManager {
       log.debug({ reason: reasonOf(error) }, 'failed to list the quarantine')
     }
     this.start()
-  }
-
-  /** Reloads the entries. Calls are serialised, so that a slow directory scan cannot overwrite the result of a newer one. */
-  #refresh(): Promise<void> {
-    return this.#refreshMutex.run(() => this.#readEntries())
   }
 
   async #readEntries(): Promise<void> {

@@ -225,7 +225,7 @@ export class IntegrityManager {
    */
   repairNow(context: ContextRef, directory?: RepairDirectory): Promise<TokenRange[]> {
     const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
-    return this.repairer.runExclusive(async () => {
+    return this.repairer.runCommand(async () => {
       const replica = this.#find(context)
       if (replica === undefined) return []
       const before = corruptTokens()
@@ -249,7 +249,7 @@ export class IntegrityManager {
 
   /** Forgets a context's repair directories, so that accepting a loss neither uses nor requires them. */
   forgetRepairDirectories(contextId: number): Promise<void> {
-    return this.repairer.runExclusive(() => this.#repairDirectories.forget(contextId))
+    return this.repairer.runCommand(() => this.#repairDirectories.forget(contextId))
   }
 
   /**
@@ -258,7 +258,7 @@ export class IntegrityManager {
    * the events. Also rejects if any member has previously found one of the events in a repair directory.
    */
   acceptLoss(context: ContextRef, directory?: RepairDirectory): Promise<TokenRange[]> {
-    return this.repairer.runExclusive(async () => {
+    return this.repairer.runCommand(async () => {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost

@@ -1,9 +1,13 @@
 import { DelayedTask, Mutex, reasonOf } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
 import type { CoreDeps } from '../event-store-options.js'
 import type { RepairableFiles, RepairSources } from './repairable-files.js'
 import { formatRanges } from './token-ranges.js'
 import { repairSegment } from './unverified-repair.js'
+
+/** A repair can take minutes, and each request that waits behind it holds its memory. */
+const PENDING_COMMANDS_MAX = 16
 
 export interface RepairerOptions extends Pick<CoreDeps, 'clock' | 'log'> {
   /** Returns the replicas that currently have corrupt files. */
@@ -43,6 +47,7 @@ export class Repairer {
   readonly #nextAttempt: DelayedTask
   /** Serializes automatic attempts and operator commands. */
   readonly #mutex = new Mutex()
+  #pendingCommands = 0
   #isWorking = false
 
   constructor(private readonly options: RepairerOptions) {
@@ -111,6 +116,21 @@ export class Repairer {
         this.options.onAttempt()
       }
     })
+  }
+
+  /** Like `runExclusive`, for an operator's command. Rejects with AXONIQ-1900 if too many are waiting. */
+  async runCommand<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#pendingCommands >= PENDING_COMMANDS_MAX)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `${PENDING_COMMANDS_MAX} repair commands are already pending on this node. Try again when they have finished`
+      )
+    this.#pendingCommands++
+    try {
+      return await this.runExclusive(work)
+    } finally {
+      this.#pendingCommands--
+    }
   }
 
   /** Makes one repair attempt, and resolves with its error, or with undefined on success. Must run inside `runExclusive`. */
