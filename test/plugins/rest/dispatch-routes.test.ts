@@ -1,0 +1,39 @@
+import t from 'tap'
+import { dispatchRoutes } from '../../../plugins/rest-messages/dispatch-routes.js'
+import { systemClock } from '../../../src/kernel/index.js'
+import { CommandResponse } from '../../../src/wire/generated/command.js'
+import { encodeMessage, readEmbeddedMessage, readPayload, readTypedMap } from '../../../src/wire/index.js'
+import { serve } from './fixtures.js'
+
+/** Field numbers of `Command`. */
+const FIELDS = { payload: 4, metaData: 5 }
+
+t.test('a command and its response keep their content, whether or not the response is streamed', async t => {
+  const errorMessage = { location: 'here', message: 'failed', details: ['why'] }
+  const texts = { messageIdentifier: 'response', requestIdentifier: 'request', errorCode: 'AXONIQ-4002' }
+  let exact: unknown
+  async function* call(_path: string, [command]: readonly Buffer[]) {
+    exact = readTypedMap(command!, FIELDS.metaData).get('exact')
+    yield encodeMessage(CommandResponse, {
+      ...texts,
+      errorMessage: { ...errorMessage, errorCode: '' },
+      payload: readPayload(readEmbeddedMessage(command!, FIELDS.payload)!),
+      metaData: { key: { data: { $case: 'textValue', value: 'value' } } },
+      processingInstructions: []
+    })
+  }
+  const app = await serve(t, dispatchRoutes({ call }, systemClock))
+  for (const data of ['é"', 'é"'.repeat(100_000)]) {
+    const payload = { type: 'T', data, revision: '2' }
+    const response = await app.inject({
+      method: 'POST',
+      url: '/v1/commands/run',
+      headers: { 'content-type': 'application/json' },
+      body: `{"name":"place","routingKey":"k","payload":${JSON.stringify(payload)},"metaData":{"exact":9007199254740993}}`
+    })
+    t.same(response.json(), { ...texts, errorMessage, payload, metaData: { key: 'value' } })
+    t.equal(response.headers['content-type'], 'application/json; charset=utf-8')
+    t.equal('content-length' in response.headers, data.length < 100)
+    t.equal(exact, 9007199254740993n)
+  }
+})
