@@ -36,6 +36,10 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   readonly pending = new Map<string, PendingCommand>()
   readonly routes: CommandRoutes
   readonly awaited: HandlerWaitQueue<PendingCommand>
+  /** The commands of lost handlers, with the next one last, and the new commands that wait behind them. */
+  readonly #toReroute: PendingCommand[] = []
+  readonly #toRoute: PendingCommand[] = []
+  readonly #routeBacklog: () => void
 
   constructor(
     name: string,
@@ -43,6 +47,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   ) {
     super(name)
     this.routes = new CommandRoutes(name, shared.clients)
+    this.#routeBacklog = shared.scheduler.job(name, () => this.#routeNext())
     this.awaited = new HandlerWaitQueue(shared.clock, (pending, isLate) => {
       if (isLate) this.#failUnhandled(pending)
       else this.#route(pending)
@@ -54,7 +59,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     const pending = this.#receive(readCommand(command), command, reply)
     this.shared.admission.checkMessage(this.name, pending.head.clientId, () => scanRequestMetaData(command))
     this.shared.stats.received(this.name)
-    return this.#admit(pending) && this.#route(pending) ? pending : undefined
+    return this.#admit(pending) && this.#routeInOrder(pending) ? pending : undefined
   }
 
   /** Queues a command for the local handler that another node has selected. Only that node may reroute the command. */
@@ -222,11 +227,31 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   /** Reroutes the commands of a queue in order. That may take several ticks, because selecting among thousands of handlers is slow. */
   #rerouteAll(queue: PermitQueue<PendingCommand>): void {
     const queued = queue.drain()
-    if (queued.length === 0) return
-    for (const pending of queued) pending.handler = undefined
-    this.shared.scheduler.forEach(this.name, queued, pending => {
-      if (this.pending.get(pending.head.messageIdentifier) === pending) this.#reroute(pending)
-    })
+    for (const pending of queued.reverse()) {
+      pending.handler = undefined
+      this.#toReroute.push(pending)
+    }
+    if (queued.length > 0) this.#routeBacklog()
+  }
+
+  /** Routes a new command, unless older ones are still to be rerouted. It must not overtake one that has the same routing key. */
+  #routeInOrder(pending: PendingCommand): boolean {
+    if (this.#toReroute.length + this.#toRoute.length === 0) return this.#route(pending)
+    pending.command = retainableSlice(pending.command)
+    if (!this.#charge(pending, undefined)) return false
+    this.#toRoute.push(pending)
+    return true
+  }
+
+  #routeNext(): boolean {
+    const isRerouted = this.#toReroute.length > 0
+    const pending = this.#toReroute.pop() ?? this.#toRoute.shift()
+    if (pending === undefined) return false
+    if (this.pending.get(pending.head.messageIdentifier) !== pending) return true
+    if (isRerouted) this.#reroute(pending)
+    else if (pending.isAbandoned) this.#remove(pending)
+    else this.#route(pending)
+    return true
   }
 
   /** Reroutes a command whose handler has gone away. A command that another node forwarded is sent back to that node for rerouting. */

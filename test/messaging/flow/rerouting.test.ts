@@ -5,7 +5,7 @@ import { CommandResponses, command, messagingWith } from '../fixtures.js'
 import { Caller, Handler, queriesWith, queryRequest } from '../query/fixtures.js'
 
 t.test(
-  'a long command queue is rerouted in order over several ticks, without abandoned commands',
+  'a long command queue is rerouted in order over several ticks, ahead of new commands',
   async t => {
     const { commands } = messagingWith().messaging
     const stuck = handler(commands, { permits: 0 })
@@ -16,8 +16,9 @@ t.test(
     stuck.stream.close('gone')
     t.ok(successor.out.written.length < ids.length / 2)
     commands.abandon(pending.at(-1)!)
+  commands.dispatch('default', command({ id: 'new' }), responses.reply)
     for (let tick = 0; tick < 10; tick++) await setImmediate()
-    t.same(successor.out.commandIds(), ids.slice(0, -1))
+    t.same(successor.out.commandIds(), [...ids.slice(0, -1), 'new'])
     t.same(responses.all, [])
   }
 )
