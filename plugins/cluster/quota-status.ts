@@ -14,7 +14,13 @@ const MIB = 1024 * 1024
 const SUGGESTED_GROWTH = 1.5
 
 /** Creates the `storageQuota` component of /actuator/health, which reports the contexts that are near or at their quota. */
-export function quotaHealth({ admin, reports }: Cluster, eventStore: EventStore): HealthCheck {
+export function quotaHealth(
+  { admin, reports, router: { node } }: Cluster,
+  eventStore: EventStore
+): HealthCheck {
+  // A command for the node that prints it works with that node's system token.
+  const isAdminNode = () =>
+    admin.metadata.groupOf(admin.metadata.admin).members.some(member => member.node === node)
   return {
     name: 'storageQuota',
     check: () =>
@@ -42,7 +48,7 @@ export function quotaHealth({ admin, reports }: Cluster, eventStore: EventStore)
                 '-prop',
                 `${STORAGE_QUOTA_PROPERTY}=${suggestedMiB}MB`
               ],
-              commandNode: reports.leaderOf(admin.metadata.admin.group),
+              commandNode: isAdminNode() ? node : reports.leaderOf(admin.metadata.admin.group),
               isClusterWide: true
             }
           ]

@@ -11,7 +11,7 @@ export function statusMetrics(administration: Administration): MetricsSource {
       const { severity, findings } = administration.health()
       yield gauge(
         'myelin.status',
-        'The result of myelin status on this node: 0 for OK, 1 for WARNING, 2 for CRITICAL',
+        'The result of myelin status on this node, over all contexts: 0 for OK, 1 for WARNING, 2 for CRITICAL',
         STATUS_VALUES[administration.contexts().length > 0 ? severity : 'broken']
       )
       for (const finding of findings) yield* findingSeries(finding)

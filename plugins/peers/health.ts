@@ -6,7 +6,7 @@ export function peersHealth(network: PeerNetwork): HealthCheck {
   return {
     name: 'peers',
     check: () => {
-      const peers = network.peers()
+      const peers = network.peers().filter(({ node, isConnected }) => isConnected || network.isMember(node))
       const details: Record<string, unknown> = {}
       for (const { node, isConnected } of peers)
         details[`node.${node}`] = isConnected ? 'connected' : 'not connected'

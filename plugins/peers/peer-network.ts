@@ -162,6 +162,11 @@ export class PeerNetwork implements PeerConnectivity {
     return [...nodes].map(node => ({ node, isConnected: this.#isConnected(node) }))
   }
 
+  /** Returns whether a node is a member. A removed or joining node remains in `peers` for up to two minutes without a connection. */
+  isMember(node: string): boolean {
+    return this.#addresses.known.has(node)
+  }
+
   onHandshake(listener: (handshake: PeerHandshake) => void): void {
     this.#handshakeListeners.push(listener)
     if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)

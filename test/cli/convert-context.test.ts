@@ -68,6 +68,11 @@ t.test(
       errors: /cannot be undone.*aggregate cache.*\nshop +1 .*No backup of default is known/s,
       output: /cannot be undone/
     })
+    t.match(await myelin('convert-context', '-c', 'default'), {
+      exitCode: 0,
+      errors: /^$/,
+      output: /already a DCB context/
+    })
     await until('DCB calls are served', () => getHead().then(Boolean, () => false))
 
     await client.unary(
@@ -112,8 +117,9 @@ t.test(
       t.same(await page('aggregate=a'), [0, '5 Order=a', '7 Order=a', 8])
     })
 
+    t.match(await myelin('register-context', '-c', 'second'), { exitCode: 0 })
     t.match(await myelin('backup', 'create', 'saved'), { exitCode: 0 })
-    t.match((await myelin('convert-context', '-c', 'default')).errors, /last backup of default is \d+ s old/)
+    t.match((await myelin('convert-context', '-c', 'second')).errors, /last backup of second is \d+ s old/)
     await server.stop('SIGKILL')
     t.match(await runMyelin(['backup', 'restore', join(root, 'node', 'saved')], join(root, 'restored')), {
       exitCode: 0

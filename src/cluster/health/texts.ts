@@ -368,5 +368,5 @@ function describeRisk(atRisk: readonly string[]): string {
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterObservation): string {
-  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${formatRegisterNodeCommand(node, facts.node, facts)}`
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}. An empty node knows no application tokens, so run this in its working directory, without MYELIN_TOKEN: ${formatRegisterNodeCommand(node, facts.node, facts)}`
 }

@@ -57,13 +57,7 @@ function createFormat(property: Property): Omit<ValueFormat, 'name'> {
     case 'float':
       return bounded(property, parseFloatStrictly, Number.isFinite, 'a number such as 0.03')
     case 'dataSize':
-      return bounded(
-        property,
-        parseDataSize,
-        Number.isSafeInteger,
-        'a size such as 512, 64KB or 256MB',
-        ' bytes'
-      )
+      return bounded(property, parseDataSize, Number.isSafeInteger, 'a size such as 64KB or 256MB', ' bytes')
     case 'duration':
       return durationFormat(property)
   }

@@ -49,8 +49,10 @@ export const GENERAL_ERRORS = {
     name: 'TOO_MANY_REQUESTS',
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
-    summary: 'The server has reached its limit of pending requests.',
-    remedy: 'Reduce the request rate, add handlers, or increase the capacity of the queue.'
+    summary:
+      'A limit has been reached, such as a share of memory, the size of a queue, or the storage quota of a context.',
+    remedy:
+      'The message names the limit and its property. Retry later, reduce the amount of concurrent work, or raise the limit. At a storage quota, retrying helps only once data has been deleted.'
   },
   'AXONIQ-2700': {
     name: 'PLUGIN_NOT_FOUND',

@@ -66,7 +66,7 @@ export async function failingComponents(
     } as never),
     streamHealth({ stores: () => [{ name: 'x', feature: () => streams }] } as never),
     upgradeHealth({ reports: { versions: () => [{ node: 'a', version: '1' }, { node: 'b' }] } } as never),
-    peersHealth({ peers: () => [{ node: 'c', isConnected: false }] } as never),
+    peersHealth({ peers: () => [{ node: 'c', isConnected: false }], isMember: () => true } as never),
     retentionHealth({ retention: { status: () => [{ context: 'x', problem: 'EIO' }] } } as never),
     eventStoreHealth({
       corruptContexts: [['x', 'bad checksum']],

@@ -112,6 +112,8 @@ const ROWS: Record<Decision, readonly string[]> = {
     'axoniq.console.authentication=hunter2',
     PROXIED,
     'server.tomcat.remoteip.internal-proxies=10.0.0.1',
+    `server.tomcat.remoteip.internal-proxies=0.0.0.0/0 ${PROXIED}`,
+    `server.tomcat.remoteip.internal-proxies=.* ${PROXIED}`,
     'server.tomcat.remoteip.remote-ip-header=X-Forwarded-For',
     'server.use-forward-headers=true',
     `_.ssl.trust-manager-file=ca.pem ${TLS}`,

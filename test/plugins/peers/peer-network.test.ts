@@ -1,6 +1,7 @@
 import { connect } from 'node:net'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { peersHealth } from '../../../plugins/peers/health.js'
 import { peerMetrics } from '../../../plugins/peers/metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from '../../../plugins/peers/peer-network.js'
 import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
@@ -294,4 +295,15 @@ t.test('calls continue after they have filled the socket in both directions', as
   // Respond to all calls at once, so that the responses exceed the socket buffers too.
   const responding: Promise<void> = until('all requests arrive', () => requests === calls.length)
   t.ok((await Promise.all(calls)).every(response => response.equals(message)))
+})
+
+t.test('an unreachable node is a health problem only while it is a member', async t => {
+  const [a, b] = [await start(t, 'a'), await start(t, 'b')]
+  know(a.network, b)
+  await b.network.close()
+  t.match(await peersHealth(a.network).check(), { status: 'WARN' })
+  know(a.network)
+  await t.rejects(a.call('b'))
+  t.match(a.network.peers(), [{ node: 'b', isConnected: false }], 'a late call keeps the node in the list')
+  t.match(await peersHealth(a.network).check(), { status: 'UP' })
 })

@@ -83,6 +83,9 @@ export const convertContext: AdminCommand = {
   example: 'convert-context -c orders',
   run: async (args, client, warn) => {
     const context = args.required('context')
+    const contexts = await client.get<ContextJson[]>('/v1/public/context')
+    if (contexts.some(one => one.context === context && one.dcbContext))
+      return `Context ${context} is already a DCB context.\n`
     warn(await conversionWarning(client, context))
     await confirmName(args, context, '')
     await client.change('PUT', `/v1/context/${encodeURIComponent(context)}/dcb`)

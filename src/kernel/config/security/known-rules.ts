@@ -17,6 +17,9 @@ import {
 import { ENABLE_GRPC_TLS_REMEDY, ENABLE_HTTPS_REMEDY, excludesTls12, httpClientAuth } from './tls-settings.js'
 import { parseProxies, TRUST_PROXIES_REMEDY, trustedProxies } from './trusted-proxies.js'
 
+/** Addresses from two networks that are reserved for documentation (RFC 5737). A list that matches both matches the whole internet. */
+const UNRELATED_ADDRESSES = ['192.0.2.1', '203.0.113.1']
+
 const UNKNOWN_ENDPOINT = warn(
   'names an actuator endpoint that does not exist, so it restricts nothing. The endpoints are env, health, info, loggers, metrics and prometheus'
 )
@@ -107,12 +110,15 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
     keys: /^servertomcatremoteip(internal|trusted)proxies$/,
     evaluate: ({ value }, { settings }) => {
       if (value === '') return undefined
-      if (parseProxies(value) === undefined)
+      const matches = parseProxies(value)
+      if (matches === undefined)
         return refuse(
           'is neither a list of IP addresses and CIDR ranges, nor a regular expression for IP addresses. Write it as, for example, 10.0.0.7,10.1.0.0/16'
         )
-      return trustedProxies(settings) === false
-        ? warn(`has no effect. ${TRUST_PROXIES_REMEDY}, or remove this property`)
+      if (trustedProxies(settings) === false)
+        return warn(`has no effect. ${TRUST_PROXIES_REMEDY}, or remove this property`)
+      return UNRELATED_ADDRESSES.every(matches)
+        ? warn('trusts every address, so any client can forge X-Forwarded-For. List only your proxies')
         : undefined
     }
   },
