@@ -46,7 +46,8 @@ export class SocketConnection implements ByteSink {
     socket.on('error', () => {})
     socket.on('close', () => {
       options.throttle.waiting.delete(this.#resumeReading)
-      this.#grpc.http2.onSocketClosed()
+      // A client may close its socket right after its last responses, which must still be delivered.
+      this.#grpc.http2.afterInput(() => this.#grpc.http2.onSocketClosed())
     })
   }
 
@@ -90,7 +91,7 @@ export class SocketConnection implements ByteSink {
     if (isDone && (chunk.length < FULL_CHUNK_BYTES || !readBudget.isExhausted)) return
     this.socket.pause()
     const takeTurn = () => {
-      if (this.socket.destroyed || this.#receive(undefined, TURN_MS, readBudget)) this.socket.resume()
+      if (this.#receive(undefined, TURN_MS, readBudget)) this.socket.resume()
       else readBudget.run(takeTurn)
     }
     readBudget.run(takeTurn)
@@ -134,6 +135,7 @@ export class SocketConnection implements ByteSink {
         { err: error },
         'unexpected error while reading from a client; closing the connection'
       )
+      http2.onSocketClosed()
       this.socket.destroy()
       return true
     } finally {

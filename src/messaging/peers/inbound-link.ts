@@ -10,7 +10,7 @@ import type { PeerOptions } from './peer-options.js'
 import { StreamAdvertiser } from './stream-advertiser.js'
 
 export interface InboundLinkDeps
-  extends Pick<MessagingComponents, 'commands' | 'queries' | 'clients' | 'admission' | 'scheduler'> {
+  extends Pick<MessagingComponents, 'commands' | 'queries' | 'clients' | 'admission'> {
   readonly options: PeerOptions
   closed(offered: InboundLink): void
 }
@@ -29,9 +29,14 @@ export class InboundLink implements StreamListener, ClientListener {
     private readonly call: StreamCall,
     private readonly deps: InboundLinkDeps
   ) {
-    const { options, commands, queries, clients, admission, scheduler } = deps
+    const { options, commands, queries, clients, admission } = deps
     this.#output = new LinkRecordWriter(call, options.unsentBytesMax)
-    this.#streams = new StreamAdvertiser(this.#output, call.context, scheduler, () => admission.isLeaving)
+    this.#streams = new StreamAdvertiser(
+      this.#output,
+      call.context,
+      commands.context(call.context).shared,
+      () => admission.isLeaving
+    )
     this.#commands = new InboundCommandRelay(commands.context(call.context), this.#streams)
     this.#queries = new InboundQueryRelay(queries.context(call.context), this.#streams)
     this.#commandPermits = new PermitGranter(options.commandPermits, permits =>

@@ -7,6 +7,8 @@ const EMPTY = Buffer.alloc(0)
  * `unsentBytesMax`, so this factor leaves headroom for command responses.
  */
 const RESPONSES_FACTOR = 1.5
+/** Registrations have the highest limit, because the nodes route differently until they have arrived. */
+const REGISTRATIONS_FACTOR = 1.75
 
 /** Writes records to a link, and tracks how congested the connection is. */
 export class LinkRecordWriter {
@@ -29,6 +31,11 @@ export class LinkRecordWriter {
   /** Whether the link is too congested to accept query responses. */
   get isFullOfResponses(): boolean {
     return this.#exceeds(RESPONSES_FACTOR * this.unsentBytesMax)
+  }
+
+  /** Whether the link is too congested to accept even a few registrations. */
+  get isFullOfRegistrations(): boolean {
+    return this.#exceeds(REGISTRATIONS_FACTOR * this.unsentBytesMax)
   }
 
   /** Sends a record. Returns false to signal backpressure; the record is accepted either way. */

@@ -1,3 +1,4 @@
+import type { Clock, Timer } from '../../kernel/index.js'
 import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver, PerContextRouter } from '../handlers/per-context-router.js'
@@ -8,6 +9,10 @@ import {
   type HandlerRemovalJson,
   RECORD_KINDS
 } from './link-records.js'
+
+/** A busy link may never drain completely, so this many steps are taken per interval despite backpressure. */
+const CONGESTED_STEPS_MAX = 100
+const CONGESTED_INTERVAL_MS = 100
 
 /** A stream that the other node knows. */
 interface Advertised {
@@ -24,8 +29,8 @@ interface Changes {
 }
 
 /**
- * Reports local handler streams and their registrations to another node, with backpressure. While the link is congested, it only notes what
- * has changed, and later sends the current state. A removal is sent at once, because it must precede the messages that are returned as a
+ * Reports local handler streams and their registrations to another node, with backpressure. While the link is congested, it notes what
+ * has changed, and sends the current state slowly. A removal is sent at once, because it must precede the messages that are returned as a
  * result. Only what was reported can be removed, so that is bounded too.
  */
 export class StreamAdvertiser implements HandlerObserver {
@@ -37,16 +42,18 @@ export class StreamAdvertiser implements HandlerObserver {
   #isSendingChanges = false
   #lastNumber = 0
   #isWithdrawn = false
+  #congestedStepsLeft = 0
+  #nextInterval: Timer | undefined
   /** Continues to report. Call it when the link has drained. */
   readonly resume: () => void
 
   constructor(
     readonly output: LinkRecordWriter,
     context: string,
-    scheduler: FairScheduler,
+    private readonly deps: { readonly scheduler: FairScheduler; readonly clock: Clock },
     private readonly isLeaving: () => boolean
   ) {
-    this.resume = scheduler.job(context, () => this.#step())
+    this.resume = deps.scheduler.job(context, () => this.#step())
   }
 
   /** Reports the current handlers of the routers, followed by `ready`. */
@@ -104,6 +111,7 @@ export class StreamAdvertiser implements HandlerObserver {
   /** Stops reporting, because the link has closed. */
   close(): void {
     this.#tasks.length = 0
+    this.#nextInterval?.cancel()
   }
 
   #run(task: Iterator<void>): void {
@@ -113,9 +121,18 @@ export class StreamAdvertiser implements HandlerObserver {
 
   #step(): boolean {
     const [task] = this.#tasks
-    if (task === undefined || this.output.hasBackpressure) return false
+    if (task === undefined || (this.output.hasBackpressure && !this.#takeCongestedStep())) return false
     if (task.next().done) this.#tasks.shift()
     return true
+  }
+
+  #takeCongestedStep(): boolean {
+    this.#nextInterval ??= this.deps.clock.after(CONGESTED_INTERVAL_MS, () => {
+      this.#nextInterval = undefined
+      this.#congestedStepsLeft = CONGESTED_STEPS_MAX
+      this.resume()
+    })
+    return !this.output.isFullOfRegistrations && this.#congestedStepsLeft-- > 0
   }
 
   #change(stream: Handler, note: (changes: Changes) => void): void {

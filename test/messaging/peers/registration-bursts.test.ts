@@ -45,6 +45,20 @@ t.test('a congested link gets the current registrations, not their history', asy
   })
 })
 
+t.test('a link that never drains still reports new registrations, at a limited rate', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  await cluster.settle()
+  cluster.network.windowMax = 1
+  const { toCaller } = cluster.network.openCalls('b', HANDLER_LINK_PATH)[0]!
+  handler(cluster.get('a').commands, { names: NAMES.slice(0, 400) })
+  const blockedAt = toCaller.events.length
+  t.ok(blockedAt < 5)
+  for (const intervals of [1, 2]) {
+    cluster.clock.advance(100)
+    t.equal(toCaller.events.length, blockedAt + 100 * intervals)
+  }
+})
+
 t.test(
   'a command waits for a new handler whose report was overtaken by the removal of the old one',
   async t => {

@@ -4,9 +4,11 @@ import t, { type Test } from 'tap'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { groupBy, systemClock } from '../../../src/kernel/index.js'
 import { listStreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
+import { frame as http2Frame } from '../../wire/http2/support/fake-socket.js'
 import {
   activeCalls,
   connect,
+  connectWithSocket,
   defaults,
   eventually,
   exchange,
@@ -280,3 +282,24 @@ t.test('lists that are requested together are encoded over several event loop it
   t.ok(responses.every(({ status, messages }) => status === '0' && messages.length === 4))
   t.ok(largestGroup(encodedIn) <= 32)
 })
+
+t.test(
+  'messages that precede the end of a connection are delivered, even if reading them takes several turns',
+  async t => {
+    let nowMs = 0
+    const sink = recorder('/test.Service/Sink', 'bidiStream', () => ({
+      onMessage() {
+        nowMs += 5
+      }
+    }))
+    const clock = { ...systemClock, monotonicMs: () => nowMs }
+    const server = await serve(t, [sink.method], { transport: 'own', clock })
+    const { session, socket } = connectWithSocket(t, server.port)
+    const stream = request(session, sink.method.path)
+    stream.write(frame(Buffer.of(0)))
+    await eventually(() => sink.calls[0]?.messages.length === 1, 'the call is open')
+    socket.end(Buffer.concat(Array(200).fill(http2Frame(0, 0, stream.id!, frame(Buffer.of(1))))))
+    await eventually(() => activeCalls(server) === 0, 'the call has ended')
+    t.equal(sink.calls[0]!.messages.length, 201)
+  }
+)
