@@ -8,14 +8,14 @@ import {
 } from '../../src/eventstore/index.js'
 import {
   GetAggregateEventsRequest,
-  GetAggregateSnapshotsRequest,
   GetTokenAtRequest,
   ReadHighestSequenceNrRequest,
   ReadHighestSequenceNrResponse,
   TrackingToken
 } from '../../src/wire/generated/event.js'
 import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import { encodeMessage, requestDecoder, requestsLeaderRead, scanEvent } from '../../src/wire/index.js'
+import { encodeMessage, requestDecoder, requestsLeaderRead } from '../../src/wire/index.js'
+import { aggregateSnapshots } from './aggregate-snapshots.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
 import { ListEventsCall } from './list-events.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from './methods.js'
@@ -30,10 +30,6 @@ const decodeGetTokenAtRequest = requestDecoder('event.GetTokenAtRequest', GetTok
 const decodeGetAggregateEventsRequest = requestDecoder(
   'event.GetAggregateEventsRequest',
   GetAggregateEventsRequest
-)
-const decodeGetAggregateSnapshotsRequest = requestDecoder(
-  'event.GetAggregateSnapshotsRequest',
-  GetAggregateSnapshotsRequest
 )
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
@@ -64,8 +60,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       `${SERVICE}/ListAggregateSnapshots`,
       'LIST_SNAPSHOTS',
       { ...options, snapshotsIn: 'everyBatch' },
-      (request, call) =>
-        store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
+      (request, call) => aggregateSnapshots(store(call), request)
     ),
     {
       path: `${SERVICE}/ListEvents`,
@@ -102,18 +97,6 @@ function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall)
 }
 
 /** Reads one snapshot at a time, because the size of the next one is unknown. */
-async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
-  const { aggregateId, initialSequence, maxSequence, maxResults } =
-    decodeGetAggregateSnapshotsRequest(request)
-  let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
-  for (let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY; remaining > 0; remaining--) {
-    const [snapshot] = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, 1)
-    if (snapshot === undefined) return
-    to = scanEvent(snapshot).sequenceNumber - 1
-    yield [snapshot]
-  }
-}
-
 function trackingToken(token: number): Buffer {
   return encodeMessage(TrackingToken, { token })
 }
