@@ -195,6 +195,8 @@ export class Messaging {
     this.processorBalancer.stop()
     this.balancer.stop()
     this.#moves.stop()
+    // The closed streams must hand their undelivered messages back to the other nodes before the links close.
+    this.scheduler.flush()
     this.peers?.stop()
   }
 

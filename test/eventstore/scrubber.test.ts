@@ -77,3 +77,18 @@ t.test('an unreadable state store is reported until a pass succeeds', async t =>
   t.same(node.contexts.health().findings, [])
   await node.eventStore.close()
 })
+
+t.test('files that a state transfer has closed are not reported as unreadable', async t => {
+  const { node } = await filled()
+  await passUntil(node.clock, () => scrubberOf(node).progress.bytesDone > 2 * MIB)
+  const { state } = node.store
+  const finish = node.store.beginReplacement()
+  const { restore } = t.capture(state.segments.integrity, 'check', async () => {
+    throw new Error('the event segments are closed')
+  })
+  await passUntil(node.clock, () => scrubberOf(node).stats.passes === 1)
+  t.same(node.contexts.health().findings, [])
+  restore()
+  finish(state)
+  await node.eventStore.close()
+})

@@ -144,6 +144,11 @@ export class ContextStore implements ApiServices {
     return tracker
   }
 
+  /** Whether a state transfer is replacing the state, whose files may already be closed. */
+  get isBeingReplaced(): boolean {
+    return this.#state.isBeingReplaced
+  }
+
   /** Blocks reads and pauses streams until the returned function is called with the new state. */
   beginReplacement(): (state: ContextState) => void {
     const finish = this.#state.beginReplacement()

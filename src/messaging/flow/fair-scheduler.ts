@@ -86,6 +86,11 @@ export class FairScheduler {
     })()
   }
 
+  /** Runs all waiting tasks now, including the remaining steps of jobs. */
+  flush(): void {
+    while (this.#lanes.size > 0) this.#startTick()
+  }
+
   #execute(task: () => void): void {
     this.#scheduleTick()
     const startMs = this.clock.monotonicMs()

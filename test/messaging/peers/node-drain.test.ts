@@ -299,3 +299,16 @@ t.test('a stopping node asks its clients to reconnect in batches', async t => {
   cluster.clock.advance(100)
   t.ok(outs.every(({ written }) => written.length === 1))
 })
+
+t.test('a stopping node hands back all commands that it has not delivered', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  handler(cluster.get('a').commands, { permits: 0 })
+  await cluster.settle()
+  const responses = new CommandResponses()
+  for (let n = 0; n < 700; n++) cluster.get('b').commands.dispatch('default', command(), responses.reply)
+  await cluster.settle()
+  const { out } = handler(cluster.get('b').commands, { clientId: 'successor' })
+  cluster.get('a').stop()
+  await cluster.settle()
+  t.same([out.written.length, responses.codes], [700, []])
+})

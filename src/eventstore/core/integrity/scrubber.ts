@@ -201,7 +201,8 @@ export class Scrubber {
 
   async #scrubReplica(pass: Pass, store: ContextStore, from: SavedProgress['cursor']): Promise<void> {
     const { contextId } = store.options
-    const isOpen = () => !store.streamsEnded.aborted && !pass.cancellation.signal.aborted
+    const isOpen = () =>
+      !store.streamsEnded.aborted && !store.isBeingReplaced && !pass.cancellation.signal.aborted
     const what = `the files of ${store.name}`
     for (let token = 0; isOpen() && token < store.state.segments.nextToken; ) {
       const { state } = store
