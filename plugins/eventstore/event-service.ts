@@ -96,7 +96,6 @@ function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall)
   return store.stats.aggregateReads.measureStream(events)
 }
 
-/** Reads one snapshot at a time, because the size of the next one is unknown. */
 function trackingToken(token: number): Buffer {
   return encodeMessage(TrackingToken, { token })
 }

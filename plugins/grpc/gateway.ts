@@ -102,7 +102,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
       )
     const refusal = contextRefusal(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
-    return new LocalServerCall(method, caller).run(requests)
+    return LocalServerCall.run(method, requests, caller)
   }
 
   async stop(): Promise<void> {

@@ -16,7 +16,7 @@ export class LocalServerCall implements StreamCall, UnaryCall {
   readonly context: string
   readonly rights: CallRights
   readonly peer: string
-  /** Created when the call starts, because only `run` can close it. */
+  /** Created when the call starts, because only `#run` can close it. */
   memory!: Reservation
   readonly metadata = { get: () => undefined }
   cancelled = false
@@ -28,9 +28,15 @@ export class LocalServerCall implements StreamCall, UnaryCall {
   #isFull = false
   #wake = () => {}
 
-  constructor(
+  /** Runs a call and yields its responses. See `LocalCalls.call`. */
+  static run(method: GrpcMethod, requests: readonly Buffer[], caller: LocalCaller): AsyncGenerator<Buffer> {
+    return new LocalServerCall(method, caller).#run(requests, caller)
+  }
+
+  /** Does not keep `caller`, which may be an entire HTTP request. A service may hold a cancelled call for minutes, without a charge. */
+  private constructor(
     private readonly method: GrpcMethod,
-    private readonly caller: LocalCaller
+    caller: LocalCaller
   ) {
     this.path = method.path
     this.context = caller.context
@@ -38,13 +44,15 @@ export class LocalServerCall implements StreamCall, UnaryCall {
     this.peer = caller.from
   }
 
-  /** Runs the call and yields its responses. See `LocalCalls.call`. */
-  async *run(requests: readonly Buffer[]): AsyncGenerator<Buffer> {
-    const { signal } = this.caller
+  async *#run(requests: readonly Buffer[], { signal, memory }: LocalCaller): AsyncGenerator<Buffer> {
     if (signal.aborted) return
     signal.addEventListener('abort', this.#cancel)
-    this.memory = this.caller.memory.fork()
-    this.memory.onEvict(reason => this.#evict(reason))
+    this.memory = memory.fork()
+    this.memory.onEvict(reason => {
+      this.#evict(reason)
+      // The consumer may be stuck on a response that it has already received.
+      memory.evict(reason)
+    })
     try {
       this.#send(requests)
       while (!signal.aborted) {
@@ -126,8 +134,6 @@ export class LocalServerCall implements StreamCall, UnaryCall {
     this.#unsent.length = 0
     this.#failure = { error: new ServerError('AXONIQ-1900', reason) }
     this.#cancel()
-    // The consumer may be stuck on a response that it has already received.
-    this.caller.memory.evict(reason)
   }
 
   readonly #cancel = (): void => {

@@ -1,26 +1,27 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
-/** Lets the heap grow to four times its size between collections, the maximum that V8 allows. */
+/** The heap may grow by about this much between two full collections, within the two percentages. */
+const GROWTH_BYTES = 160 * 1024 * 1024
+/** The maximum that V8 allows. */
 const GROWTH_PERCENT_MAX = 300
-/** A large heap, as on a node with many contexts, may only double. A medium-sized heap may grow by `GROWTH_BYTES`. */
-const GROWTH_PERCENT_MIN = 100
-const GROWTH_BYTES = 120 * 1024 * 1024
-/** A heap that a flood of requests has filled must not double, or the process would need three times `myelin.admission.memory-max`. */
-const FULL_HEAP_BYTES = 256 * 1024 * 1024
-const FULL_HEAP_GROWTH_PERCENT = 50
-
-/** Retunes the growth rate after each full collection. Collections are detected through the finalization of a dummy object. */
-const afterCollection = new FinalizationRegistry<undefined>(tuneGarbageCollection)
+const GROWTH_PERCENT_MIN = 50
+const TUNING_INTERVAL_MS = 100
 
 /**
  * Makes full garbage collections less frequent. V8 counts event buffers towards the heap limit although they live off-heap. The heap itself
  * is small, so by default a few dozen megabytes of short-lived buffers trigger a full collection, several times per second under load.
+ *
+ * V8 applies the growth rate to the heap that survives the next collection. A flood can fill the heap within a second, so the rate follows
+ * the current size of the heap. Otherwise, a full heap would be allowed to quadruple.
  */
 export function tuneGarbageCollection(): void {
-  const usedBytes = getHeapStatistics().used_heap_size
-  const desired = Math.round((100 * GROWTH_BYTES) / usedBytes)
-  const percentMin = usedBytes < FULL_HEAP_BYTES ? GROWTH_PERCENT_MIN : FULL_HEAP_GROWTH_PERCENT
-  const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(percentMin, desired))
-  setFlagsFromString(`--heap-growing-percent=${percent}`)
-  afterCollection.register({}, undefined)
+  let currentPercent = 0
+  const tune = () => {
+    const desired = 10 * Math.round((10 * GROWTH_BYTES) / getHeapStatistics().used_heap_size)
+    const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, desired))
+    if (percent !== currentPercent) setFlagsFromString(`--heap-growing-percent=${percent}`)
+    currentPercent = percent
+  }
+  tune()
+  setInterval(tune, TUNING_INTERVAL_MS).unref()
 }

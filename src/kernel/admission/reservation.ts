@@ -89,12 +89,13 @@ export class Reservation implements Evictable {
 
   /** Allows eviction. `listener` must end the work that holds the memory. It replaces any earlier listener. */
   onEvict(listener: (reason: string) => void): void {
+    if (this.#isClosed) return
     this.#onEvict = listener
-    if (!this.#isClosed) this.#client.addEvictable(this)
+    this.#client.addEvictable(this)
   }
 
   evict(reason: string): void {
-    if (!this.#isClosed) this.#onEvict?.(reason)
+    this.#onEvict?.(reason)
     this.close()
   }
 
@@ -103,6 +104,7 @@ export class Reservation implements Evictable {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#detach()
+    this.#onEvict = undefined
     this.amount = 0
   }
 

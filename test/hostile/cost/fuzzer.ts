@@ -4,6 +4,7 @@ import { type Attack, type FloodSize, floodSizeFor, MIB, type Target, waitAtMost
 import { Fixture, type FixtureOptions } from './fixture.js'
 import { grpcTargets } from './grpc-targets.js'
 import { httpTargets } from './http-targets.js'
+import type { Reading } from './probe.js'
 
 export interface FuzzerOptions extends FixtureOptions {
   readonly random: Random
@@ -48,6 +49,8 @@ const OUTCOMES_UNDER_LOAD = ['OK', 'AXONIQ-1900', 'HTTP 429', 'closed']
 const TOO_LARGE = ['too large', 'AXONIQ-2001', 'AXONIQ-2002']
 /** The errors with which these methods reject a duplicate, which only a flood produces. */
 const DUPLICATE_ERRORS: Readonly<Record<string, string>> = {
+  'admin.ApplicationAdminService/DeleteApplication': 'AXONIQ-1300',
+  'admin.ContextAdminService/DeleteContext': 'AXONIQ-1302',
   'event.EventTransformationService/StartTransformation': 'AXONIQ-0001',
   'query.QueryService/Subscription': 'AXONIQ-5007',
   'streams.PersistentStreamService/OpenStream': 'AXONIQ-2311'
@@ -209,29 +212,40 @@ class Fuzzer {
     const { fixture } = this
     const before = await fixture.probe('collect')
     const launched = await attack.launch(size)
-    // The charge may still be rising or falling, so read it on both sides of the measurement.
-    const earlierBytes = await fixture.chargedBytes()
-    const during = await fixture.probe('collect')
-    const chargedBytes = Math.max(earlierBytes, await fixture.chargedBytes())
+    const during = await this.#measureMemory(before)
     const outcomes = [...launched.outcomes]
     launched.close()
+    // Some work outlives its caller, such as a command that a handler has not answered.
+    const abandoned = await this.#measureMemory(before)
     const damage = await this.#checkReleased()
-    const after = await fixture.probe('idle')
-    const liveBytes = during.liveBytes - before.liveBytes
-    if (liveBytes > 1.5 * chargedBytes + UNCHARGED_BYTES_MAX)
-      damage.push(`the node held ${megabytes(liveBytes)}, but had charged only ${megabytes(chargedBytes)}`)
-    const stallMs = Math.max(during.stallMs, after.stallMs)
-    this.#wasExpensive =
-      liveBytes >= TRIAL.liveBytes ||
-      liveBytes - chargedBytes >= TRIAL.unchargedBytes ||
-      stallMs >= TRIAL.stallMs
+    const readings = [during, abandoned, await fixture.probe('idle')]
+    const stallMs = Math.max(...readings.map(reading => reading.stallMs))
+    this.#wasExpensive = stallMs >= TRIAL.stallMs
+    for (const [when, { liveBytes, chargedBytes }] of Object.entries({ during, after: abandoned })) {
+      if (liveBytes > 1.5 * chargedBytes + UNCHARGED_BYTES_MAX)
+        damage.push(
+          `${when} the flood, the node held ${megabytes(liveBytes)}, but had charged only ${megabytes(chargedBytes)}`
+        )
+      this.#wasExpensive ||= liveBytes >= TRIAL.liveBytes || liveBytes - chargedBytes >= TRIAL.unchargedBytes
+    }
+    const describe = ({ liveBytes, chargedBytes }: typeof during) =>
+      `live ${megabytes(liveBytes)}, charged ${megabytes(chargedBytes)}`
     return {
       stallMs,
-      peakResidentBytes: Math.max(during.peakResidentBytes, after.peakResidentBytes),
+      peakResidentBytes: Math.max(...readings.map(reading => reading.peakResidentBytes)),
       outcomes,
-      summary: `, live ${megabytes(liveBytes)}, charged ${megabytes(chargedBytes)}`,
+      summary: `, ${describe(during)}; then ${describe(abandoned)}`,
       damage
     }
+  }
+
+  /** Returns a reading with the live memory that was added since `before`, and the memory that is charged. */
+  async #measureMemory(before: Reading) {
+    // The charge may still be rising or falling, so read it on both sides of the measurement.
+    const earlierBytes = await this.fixture.chargedBytes()
+    const reading = await this.fixture.probe('collect')
+    const chargedBytes = Math.max(earlierBytes, await this.fixture.chargedBytes())
+    return { ...reading, liveBytes: reading.liveBytes - before.liveBytes, chargedBytes }
   }
 
   /** Waits until the charged memory has returned to its idle level, and returns a finding if it does not. */

@@ -12,9 +12,11 @@ function call(handle: UnaryMethod['handle'], signal = new AbortController().sign
     from: '127.0.0.1',
     signal
   }
-  return new LocalServerCall({ path: '/test.Service/Echo', kind: 'unary', handle }, caller).run([
-    Buffer.from('hello')
-  ])
+  return LocalServerCall.run(
+    { path: '/test.Service/Echo', kind: 'unary', handle },
+    [Buffer.from('hello')],
+    caller
+  )
 }
 
 t.test('an in-process unary call yields its reply and ends', async t => {

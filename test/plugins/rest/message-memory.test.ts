@@ -8,7 +8,7 @@ import { searchRoute } from '../../../plugins/rest-messages/search-route.js'
 import { systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { CommandResponse } from '../../../src/wire/generated/command.js'
 import { Event, EventWithToken, QueryEventsResponse } from '../../../src/wire/generated/event.js'
-import type { GrpcMethod, LocalCalls, StreamCall } from '../../../src/wire/grpc/index.js'
+import type { GrpcMethod, LocalCalls, StreamCall, UnaryCall } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, encodeMessage, type HttpRequest } from '../../../src/wire/index.js'
 import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
 
@@ -87,9 +87,7 @@ for (const { path, query = {}, body = {}, encode, isUnary } of CASES)
       })
       const calls: LocalCalls = {
         call: (path, requests, caller) =>
-          new LocalServerCall({ path, kind: 'serverStream', open } as unknown as GrpcMethod, caller).run(
-            requests
-          )
+          LocalServerCall.run({ path, kind: 'serverStream', open } as unknown as GrpcMethod, requests, caller)
       }
       const route = [readRoutes, searchRoute, dispatchRoutes]
         .flatMap(routes => routes(calls, systemClock))
@@ -123,3 +121,34 @@ for (const { path, query = {}, body = {}, encode, isUnary } of CASES)
       await next
       await chunks.return?.()
     })
+
+t.test('a service that keeps a cancelled call does not keep the HTTP request in memory', async t => {
+  const kept: UnaryCall[] = []
+  const method: GrpcMethod = {
+    path: '/test.Service/Hang',
+    kind: 'unary',
+    handle: (_, call) => void kept.push(call)
+  }
+  const { memory } = smallAdmission(100 * SIZE)
+  const baseBytes = await liveBytes()
+  async function callAndDisconnect(): Promise<void> {
+    const closed = new AbortController()
+    const request = {
+      context: 'default',
+      rights: ALL_RIGHTS,
+      from: '127.0.0.1',
+      memory: memory.reserve(testOwner()),
+      signal: closed.signal,
+      body: Buffer.alloc(SIZE)
+    }
+    request.memory.onEvict(() => request.body.fill(0))
+    const next = LocalServerCall.run(method, [], request).next()
+    closed.abort()
+    request.memory.close()
+    await next
+  }
+
+  await callAndDisconnect()
+  t.ok((await liveBytes()) - baseBytes < SLACK)
+  t.equal(kept[0]?.cancelled, true)
+})
