@@ -50,7 +50,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       const snapshot = options.interception?.snapshot?.(request, call) ?? request
       checkDeliverableSize('snapshot', snapshot, options.messageBytesMax)
       const { stats } = store(call)
-      await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
+      await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot, call))
       return SUCCESS_CONFIRMATION
     }),
     flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
@@ -60,7 +60,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       `${SERVICE}/ListAggregateSnapshots`,
       'LIST_SNAPSHOTS',
       { ...options, snapshotsIn: 'everyBatch' },
-      (request, call) => aggregateSnapshots(store(call), request)
+      (request, call) =>
+        store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
     ),
     {
       path: `${SERVICE}/ListEvents`,

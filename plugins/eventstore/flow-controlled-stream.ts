@@ -15,8 +15,13 @@ export interface FlowControlOptions {
   readonly isEndless?: boolean
 }
 
-/** A batch of messages, or a promise that resolves when more are available. The stream holds no loan while it awaits the promise. */
-type Batch = readonly Buffer[] | { readonly until: Promise<void> }
+/**
+ * A batch of messages, or a promise that resolves when more are available. The stream holds no loan while it awaits the promise.
+ *
+ * The stream empties each batch. A suspended generator retains its variables and what it has yielded, and thousands of streams may be waiting
+ * for a loan, with nothing charged. For the same reason, a generator that converts the batches of another one must empty those.
+ */
+type Batch = Buffer[] | { readonly until: Promise<void> }
 type Batches = AsyncIterator<Batch>
 
 /** The memory of an ordinary batch: the bytes that are read, and the messages that are made from them. */
@@ -90,10 +95,11 @@ export class FlowControlledStream implements StreamListener {
       await batch.value.until
       return 'sent'
     }
+    const outcome = batch.value.length === 0 ? 'largeFollows' : 'sent'
     // Write the whole batch despite backpressure. Messages held back here would not be charged to anyone.
     for (const message of batch.value)
       this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
-    const outcome = batch.value.length === 0 ? 'largeFollows' : 'sent'
+    batch.value.length = 0
     // A small batch is usually the last one. Keeping the loan saves queueing again, only to find that out.
     if (outcome !== 'sent' || bytes !== BATCH_BYTES || this.#hasBackpressure || this.options.isEndless)
       this.#repay()

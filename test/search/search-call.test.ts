@@ -62,11 +62,12 @@ t.test('rows wait during backpressure, and are sent when the transport has drain
   search.onMessage(request(''))
   while (out.outcome === 'open' && search.waitingRows === 0) await delay(5)
   t.same(sent(), ['columns'])
-  const chargedBytes = out.memory.amount
-  t.ok(chargedBytes > 0, 'the row is charged to the call')
+  // The fake transport never releases what was written during backpressure.
+  const columnsBytes = out.written[0]!.length
+  t.ok(out.memory.amount > columnsBytes, 'the row is charged to the call')
   await drain()
   t.same(sent(), ['columns', 'row', 'filesCompleted'])
-  t.equal(out.memory.amount, 0)
+  t.equal(out.memory.amount, columnsBytes)
 })
 
 t.test('a search fails if its client has no memory left and does not read the rows', async t => {

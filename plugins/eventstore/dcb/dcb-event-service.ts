@@ -120,8 +120,8 @@ async function* sourceFromSnapshot(
 }
 
 /**
- * Yields the last snapshot, if there is one, and returns the position of the next event. A suspended generator keeps its variables alive, so
- * none of them may hold the stored snapshot: only the response is charged.
+ * Yields the last snapshot, if there is one, and returns the position of the next event. A suspended generator retains its variables, so
+ * only the batch refers to the snapshot.
  */
 async function* lastSnapshot(store: ContextStore, key: Buffer): AsyncGenerator<Buffer[], number> {
   const last = await store
@@ -131,11 +131,11 @@ async function* lastSnapshot(store: ContextStore, key: Buffer): AsyncGenerator<B
       found =>
         found && {
           next: Number(found.sequence) + 1,
-          response: wrapMessage(SnapshottedField.snapshot, found.snapshot)
+          batch: [wrapMessage(SnapshottedField.snapshot, found.snapshot)]
         }
     )
   if (last === undefined) return 0
-  yield [last.response]
+  yield last.batch
   return last.next
 }
 
@@ -166,7 +166,9 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
   }
 }
 
-/** Encodes events as `SequencedEvent` messages, which have the same fields as `EventWithToken`. */
-function encodeSequenced(events: readonly MatchedEvent[], field: number): Buffer[] {
-  return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
+/** Empties `events`, and returns them as `SequencedEvent` messages, which have the same fields as `EventWithToken`. */
+function encodeSequenced(events: MatchedEvent[], field: number): Buffer[] {
+  return events
+    .splice(0)
+    .map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
 }

@@ -1,10 +1,20 @@
+type Queue = (() => void)[]
+
+/** Limits how many tasks run at once. */
+export interface Limiter {
+  run<T>(task: () => Promise<T>): Promise<T>
+}
+
 /**
- * A counting semaphore, which limits how many tasks run at once. Waiting tasks get their permits in FIFO order. The queue is unbounded, so
- * code that uses a semaphore must document what limits the number of callers.
+ * A counting semaphore. Waiting tasks get their permits in FIFO order, unless they are in different queues (see `newQueue`). A queue is
+ * unbounded, so code that uses a semaphore must document what limits the number of callers.
  */
-export class Semaphore {
+export class Semaphore implements Limiter {
   #available: number
-  readonly #waiting: (() => void)[] = []
+  #waiting = 0
+  readonly #queue: Queue = []
+  /** The queues that are not empty, in the order of their next turn. */
+  readonly #turns: Queue[] = []
 
   /** `permits` is at least 1, and may be `Infinity`. */
   constructor(readonly permits: number) {
@@ -18,13 +28,42 @@ export class Semaphore {
 
   /** The number of callers that are waiting for a permit. */
   get waiting(): number {
-    return this.#waiting.length
+    return this.#waiting
   }
 
   /** Runs `task` while holding a permit, and returns its result. If a permit is available, the task starts synchronously. */
-  async run<T>(task: () => Promise<T>): Promise<T> {
+  run<T>(task: () => Promise<T>): Promise<T> {
+    return this.#run(task, this.#queue)
+  }
+
+  /** Returns a limiter with the same permits, but a queue of its own. The queues take turns, so a long one does not delay the others. */
+  newQueue(): Limiter {
+    const queue: Queue = []
+    return { run: task => this.#run(task, queue) }
+  }
+
+  /** Resolves when the caller holds a permit. Call `release` exactly once afterwards. Prefer `run` if the work fits in one function. */
+  acquire(): Promise<void> {
+    if (this.#available === 0) return this.#wait(this.#queue)
+    this.#available--
+    return Promise.resolve()
+  }
+
+  /** Releases a permit. It passes directly to the next waiting caller, so that a new caller cannot jump the queue. */
+  release(): void {
+    const queue = this.#turns.shift()
+    if (queue === undefined) {
+      this.#available++
+      return
+    }
+    this.#waiting--
+    if (queue.length > 1) this.#turns.push(queue)
+    queue.shift()!()
+  }
+
+  async #run<T>(task: () => Promise<T>, queue: Queue): Promise<T> {
     if (this.#available > 0) this.#available--
-    else await this.acquire()
+    else await this.#wait(queue)
     try {
       return await task()
     } finally {
@@ -32,17 +71,9 @@ export class Semaphore {
     }
   }
 
-  /** Resolves when the caller holds a permit. Call `release` exactly once afterwards. Prefer `run` if the work fits in one function. */
-  acquire(): Promise<void> {
-    if (this.#available === 0) return new Promise(resolve => this.#waiting.push(resolve))
-    this.#available--
-    return Promise.resolve()
-  }
-
-  /** Releases a permit. It passes directly to the first waiting caller, so that a new caller cannot jump the queue. */
-  release(): void {
-    const next = this.#waiting.shift()
-    if (next === undefined) this.#available++
-    else next()
+  #wait(queue: Queue): Promise<void> {
+    this.#waiting++
+    if (queue.length === 0) this.#turns.push(queue)
+    return new Promise(resolve => queue.push(resolve))
   }
 }

@@ -151,8 +151,8 @@ export class Fixture {
   async #storeLargeData(): Promise<void> {
     const [classic, dcb] = [this.#client(CLASSIC_CONTEXT), this.#client(DCB_CONTEXT)]
     if (this.rpcs.length === 0) this.rpcs = await listRpcs(classic)
-    const call = async (name: string, request: object) => {
-      const stream = (name.includes('.dcb.') ? dcb : classic).duplex(PACKAGE + name)
+    const call = async (name: string, request: object, client = name.includes('.dcb.') ? dcb : classic) => {
+      const stream = client.duplex(PACKAGE + name)
       await once(stream.end(this.encode(PACKAGE + name, JSON.stringify(request))).resume(), 'end')
     }
     const data = base64(3 * MIB)
@@ -169,6 +169,8 @@ export class Fixture {
         event: [{ event: { identifier: `${sequence}`, name: 'T', payload: data }, tag }]
       })
       if (sequence > 1) continue
+      // In a DCB context, a sequence number only has to be above the position of the aggregate's last event.
+      await call('event.EventStore/AppendEvent', { ...event, aggregateSequenceNumber: 3 * sequence }, dcb)
       await call('event.EventStore/AppendSnapshot', event)
       await call('event.dcb.DcbSnapshotStore/Add', {
         key: base64(1, 'a'),

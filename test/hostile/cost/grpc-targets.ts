@@ -35,6 +35,8 @@ const RESPONSE_TIMEOUT_MS = 30_000
 /** How long to wait for the end of a response stream, which may be endless. */
 const STREAM_TIMEOUT_MS = 100
 const WINDOW_BYTES_MAX = 2 ** 31 - 1
+/** Enough for one of the fixture's large messages, but not for two. */
+const PARTIAL_WINDOW_BYTES = 4 * MIB
 
 /** Returns the number of calls or messages in a flood. */
 type Count = (size: FloodSize) => number
@@ -51,11 +53,15 @@ export function grpcTargets(fixture: Fixture): Target[] {
   const indexOf = ({ path }: ServedRpc) => cases.findIndex(([, name]) => PACKAGE + name === path)
   return [...fixture.rpcs]
     .sort((a, b) => indexOf(a) - indexOf(b))
-    .map(rpc => {
+    .flatMap(rpc => {
       const name = rpc.path.replace(PACKAGE, '').replace(/^\//, '')
       const [roles = 'ALL', , json = '{}'] = cases[indexOf(rpc)] ?? []
       const example = fixture.encode(rpc.path, EXAMPLES[name] ?? json.replace('PROCESSOR', PROCESSOR))
-      return new GrpcTarget(name, roles.split('|')[0] as Attacker, rpc, example, fixture)
+      const target = (name: string, context: string) =>
+        new GrpcTarget(name, roles.split('|')[0] as Attacker, context, rpc, example, fixture)
+      const own = target(name, name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT)
+      // A DCB context serves these methods too, but through its tag index.
+      return name.startsWith('event.EventStore/') ? [own, target(`${name} on DCB`, DCB_CONTEXT)] : own
     })
 }
 
@@ -67,6 +73,7 @@ class GrpcTarget implements Target {
   constructor(
     readonly name: string,
     readonly attacker: Attacker,
+    private readonly context: string,
     private readonly rpc: ServedRpc,
     private readonly request: Buffer,
     private readonly fixture: Fixture
@@ -113,6 +120,13 @@ class GrpcTarget implements Target {
       compressed ??= grpcMessage(gzipSync(padded(this.request, 3 * MIB))).fill(1, 0, 1)
       return compressed
     })
+    if (this.#method.methodKind === 'unary' || this.#method.methodKind === 'client_streaming') return
+    // A response that has been sent is no longer charged, so the stream must not hold it while it waits to read the next one.
+    yield {
+      name: 'partly read calls',
+      kind: 'flood',
+      launch: size => this.#floodCalls(size, large(size), grpcMessage, PARTIAL_WINDOW_BYTES)
+    }
   }
 
   /** Floods one stream with each kind of message, with distinct values in all text fields. */
@@ -156,7 +170,7 @@ class GrpcTarget implements Target {
   }
 
   async #call(messages: readonly Buffer[], context?: string): Promise<Launched> {
-    const client = await this.#connect(1, true, context)
+    const client = await this.#connect(1, WINDOW_BYTES_MAX, context)
     const { methodKind } = this.#method
     const { sent, ended } = client.call(
       0,
@@ -169,8 +183,13 @@ class GrpcTarget implements Target {
     return client
   }
 
-  async #floodCalls(size: FloodSize, count: number, encode: (request: Buffer) => Buffer): Promise<Launched> {
-    const client = await this.#connect(FLOOD_CONNECTIONS, false)
+  async #floodCalls(
+    size: FloodSize,
+    count: number,
+    encode: (request: Buffer) => Buffer,
+    windowBytes = 0
+  ): Promise<Launched> {
+    const client = await this.#connect(FLOOD_CONNECTIONS, windowBytes)
     const { input, methodKind } = this.#method
     const ids = textPaths(input).filter(
       path => ID_FIELD.test(path.at(-1)!.name) && this.#openingFor(path[0]).length === 0
@@ -183,7 +202,7 @@ class GrpcTarget implements Target {
   }
 
   async #floodStream(size: FloodSize, count: number, create: (index: number) => Buffer): Promise<Launched> {
-    const client = await this.#connect(1, false)
+    const client = await this.#connect(1, 0)
     const { id, sent } = client.call(0, grpcMessage(this.request), false)
     await sent
     const batch = Math.ceil((64 * 1024) / (create(0).length + 5))
@@ -215,12 +234,8 @@ class GrpcTarget implements Target {
     next = count
   }
 
-  async #connect(
-    connections: number,
-    isReading: boolean,
-    context = this.name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT
-  ): Promise<Client> {
-    const client = new Client(this.fixture.server.grpcPort, connections, isReading, this.rpc.path, {
+  async #connect(connections: number, windowBytes: number, context = this.context): Promise<Client> {
+    const client = new Client(this.fixture.server.grpcPort, connections, windowBytes, this.rpc.path, {
       ...grpcHeaders,
       'grpc-encoding': 'gzip',
       'axoniq-access-token': tokenOf(this.attacker),
@@ -249,12 +264,12 @@ class Client implements Launched {
   constructor(
     port: number,
     count: number,
-    isReading: boolean,
+    streamWindowBytes: number,
     private readonly path: string,
     private readonly headers: Readonly<Record<string, string>>
   ) {
     // A reader opens its windows once, instead of replenishing them.
-    const options = { isReading: false, streamWindowBytes: isReading ? WINDOW_BYTES_MAX : 0 }
+    const options = { isReading: false, streamWindowBytes }
     this.connections = Array.from({ length: count }, () => new RawConnection(port, options))
     const increment = Buffer.alloc(4)
     increment.writeUInt32BE(WINDOW_BYTES_MAX - 65_535)

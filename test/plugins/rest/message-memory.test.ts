@@ -1,30 +1,18 @@
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { LocalServerCall } from '../../../plugins/grpc/local-server-call.js'
 import { dispatchRoutes } from '../../../plugins/rest-messages/dispatch-routes.js'
 import { readRoutes } from '../../../plugins/rest-messages/read-routes.js'
 import { searchRoute } from '../../../plugins/rest-messages/search-route.js'
-import { systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
+import { systemClock } from '../../../src/kernel/index.js'
 import { CommandResponse } from '../../../src/wire/generated/command.js'
 import { Event, EventWithToken, QueryEventsResponse } from '../../../src/wire/generated/event.js'
 import type { GrpcMethod, LocalCalls, StreamCall, UnaryCall } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, encodeMessage, type HttpRequest } from '../../../src/wire/index.js'
 import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
+import { liveBytes } from '../../support/live-memory.js'
 
 const SIZE = 4 * MIB
 const SLACK = SIZE / 4
-
-setFlagsFromString('--expose-gc')
-const collectGarbage = runInNewContext('gc') as () => void
-
-async function liveBytes(): Promise<number> {
-  await yieldToEventLoop(systemClock)
-  // Buffers are freed concurrently, and the second collection waits for that.
-  for (let i = 0; i < 2; i++) collectGarbage()
-  const { heapUsed, external } = process.memoryUsage()
-  return heapUsed + external
-}
 
 const largeText = () => ({ data: { $case: 'textValue', value: 'x'.repeat(SIZE) } }) as const
 const CONTENTS = {

@@ -295,3 +295,31 @@ t.test('nearby events are read together, distant ones separately, and long ones 
     'too many events for a synchronous read'
   )
 })
+
+t.test('a flood of reads in one context does not delay the reads of another', async t => {
+  const limits = { cache: new ReadCache({ bytesMax: 0, readsMax: 1 }), tailBytesMax: 0 }
+  async function openStored() {
+    const disk = newDisk()
+    const segments = await openEmpty(disk, limits)
+    const model = new Model()
+    for (let i = 0; i < 10; i++) model.append(segments, [100_000])
+    const at = await checkpoint(segments)
+    await segments.close()
+    const reopened = await reopen(disk, at, limits)
+    t.teardown(() => reopened.close())
+    const positions: number[] = []
+    await reopened.cursor(0).next(1, 0, positions)
+    return () => reopened.eventsAt(0, positions, 0, 1)
+  }
+  const [readBusy, readOther] = [await openStored(), await openStored()]
+  let completed = 0
+  const flood = Array.from({ length: 200 }, async () => {
+    await readBusy()
+    completed++
+  })
+  t.ok(limits.cache.stats.waitingReads > 100)
+  await readOther()
+  t.ok(completed < 10, `${completed} reads of the flood came first`)
+  await Promise.all(flood)
+  t.equal(limits.cache.stats.waitingReads, 0)
+})

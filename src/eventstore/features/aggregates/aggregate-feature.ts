@@ -117,21 +117,21 @@ export class AggregateApi {
       new TaggedAggregate(state, aggregateId, this.store.createTimeSlicer(caller)).events(from, end)
     )) {
       if (found.length > 0) from = found.at(-1)!.token + 1
-      yield found.map(({ event }) => event)
+      yield found.splice(0).map(({ event }) => event)
     }
   }
 
   /**
-   * Yields the newest snapshot, if there is one, and returns the sequence number of the next event. A suspended generator keeps all its
-   * variables alive, so inlining this would retain two copies of the snapshot until the client has read the last event.
+   * Yields the newest snapshot, if there is one, and returns the sequence number of the next event. A suspended generator retains its
+   * variables, so only the batch refers to the snapshot. The consumer empties it.
    */
   async *#newestSnapshot(aggregateId: string, to: number): AsyncGenerator<Buffer[], number> {
     const snapshot = await this.deps.snapshots
       .newest(aggregateId, to)
-      .then(stored => stored && { ...stored, event: withSnapshotFlag(stored.event) })
+      .then(stored => stored && { next: stored.sequenceNumber + 1, batch: [withSnapshotFlag(stored.event)] })
     if (snapshot === undefined) return 0
-    yield [snapshot.event]
-    return snapshot.sequenceNumber + 1
+    yield snapshot.batch
+    return snapshot.next
   }
 
   /** Yields an aggregate's events in a DCB context, starting at `fromToken`. Each event comes with its token, for looking up its tags. */

@@ -54,7 +54,7 @@ export class TaggedAggregate {
     const name = { type: types[0], id: this.id }
     const batches = this.#search(types).events(Math.max(from, this.start), Math.min(to, this.head), onDeleted)
     for await (const found of batches)
-      yield found.map(({ token, event: stored }) => ({
+      yield found.splice(0).map(({ token, event: stored }) => ({
         token,
         stored,
         event: asAggregateEvent(name, stored, token)
@@ -154,6 +154,9 @@ export class TaggedAggregate {
   }
 }
 
+/** Returns copies, because a type is a slice of its event and would keep all of that in memory. */
 export function distinctTypes(types: readonly Buffer[]): Buffer[] {
-  return [...new Map(types.map(type => [type.toString('latin1'), type])).values()]
+  return [...new Map(types.map(type => [type.toString('latin1'), type])).values()].map(type =>
+    Buffer.from(type)
+  )
 }

@@ -12,9 +12,9 @@ export async function readEventAt(segments: EventSegments, token: number): Promi
   return (await segments.cursor(token).next(1, 0)).events[0]!
 }
 
-/** Returns whether this single event may be larger than `BYTES_PER_READ`. */
-export function isLargeEvent({ location }: IndexMatch): boolean {
-  return location !== undefined && decodeSizeUpperBound(location) > BYTES_PER_READ
+/** Returns whether this single event may be larger than `bytes`. */
+export function isLargeEvent({ location }: IndexMatch, bytes = BYTES_PER_READ): boolean {
+  return location !== undefined && decodeSizeUpperBound(location) > bytes
 }
 
 /** Reads the events of `matches`, starting at index `start`. Returns as many events as fit in one read, and at least one. */

@@ -35,12 +35,13 @@ export interface SearchScope {
 
 /** All matches from the start of a range up to `next` (exclusive). May be empty. */
 interface Page {
-  readonly found: readonly IndexMatch[]
+  readonly found: IndexMatch[]
   readonly next: number
 }
 
 const MATCHES_PER_PAGE = 1024
 const EVENTS_PER_TICK = 512
+const UNSCHEDULED_READ_BYTES_MAX = 64 * 1024
 
 /** Finds the events that match criteria, in token order. Ranges are `from` ≤ token < `to`, and `to` must not exceed the head. */
 export class TagSearch {
@@ -58,7 +59,14 @@ export class TagSearch {
   /** Returns the first matching event, in stored form. */
   async firstEvent(from: number, to: number): Promise<Buffer | undefined> {
     const match = await this.#firstMatch(from, to)
-    return match && (await readMatches(this.scope.segments, [match], 0))[0]!.event
+    if (match === undefined) return undefined
+    try {
+      // No loan covers this read, so a permit limits how many of them can be ahead of other reads from the disk.
+      if (isLargeEvent(match, UNSCHEDULED_READ_BYTES_MAX)) await this.slicer.pause()
+      return (await readMatches(this.scope.segments, [match], 0))[0]!.event
+    } finally {
+      this.slicer.release()
+    }
   }
 
   /** Returns the token of the last match. The index can only be read forward, so this visits every earlier match. */
@@ -86,12 +94,13 @@ export class TagSearch {
     for (let at = from; at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
       if (at < segments.firstToken) await onDeleted?.(at)
-      for (let read = 0; read < found.length; ) {
-        if (isLargeEvent(found[read]!)) yield []
-        const events = await readMatches(segments, found, read)
-        read += events.length
-        yield events
+      while (found.length > 0) {
+        if (isLargeEvent(found[0]!)) yield []
+        const events = await readMatches(segments, found, 0)
+        // The matches of a scan hold their events, which the suspended generator must not retain.
+        found.splice(0, events.length)
         delivered += events.length
+        yield events
         if (delivered < EVENTS_PER_TICK) continue
         // Yield to the event loop, but do not queue for a permit. If readers with many matches had to wait behind other searches,
         // projections would fall behind the appends when many of them are running.

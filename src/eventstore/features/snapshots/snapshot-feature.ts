@@ -3,6 +3,7 @@ import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../
 import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
+import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import {
@@ -24,7 +25,8 @@ export interface SnapshotDeps {
       read: (aggregate: {
         has(sequence: number): Promise<boolean>
         highestSequence(): Promise<number>
-      }) => Promise<void>
+      }) => Promise<void>,
+      caller?: Cancellable
     ): Promise<void>
   }
 }
@@ -43,7 +45,7 @@ export class SnapshotApi {
   }
 
   /** Stores a snapshot (EventStore.AppendSnapshot). Rejects with AXONIQ-2000 if its sequence number fails the configured check. */
-  async append(event: Buffer): Promise<void> {
+  async append(event: Buffer, caller?: Cancellable): Promise<void> {
     const { store } = this
     validateClassicEvent(event)
     const head = scanEvent(event)
@@ -51,7 +53,7 @@ export class SnapshotApi {
     throwIfServerError(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
     const { options } = this.deps
     const isDcb = this.deps.dcb.isActive
-    if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
+    if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head, caller)
     const isChecked =
       !isDcb && (options.checkSnapshotSequence || store.featureVersion < SEQUENCE_CHECK_VERSION)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
@@ -103,12 +105,16 @@ export class SnapshotApi {
    * Rejects a snapshot if its sequence number does not belong to any event of the aggregate. Such a number comes from a client that counts
    * events. If the snapshot were stored, later reads would resend events that it already covers.
    */
-  async #checkPosition(head: ScannedEvent): Promise<void> {
+  async #checkPosition(head: ScannedEvent, caller: Cancellable | undefined): Promise<void> {
     await this.store.caughtUp()
-    await this.deps.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
-      if (!(await aggregate.has(head.sequenceNumber)))
-        throw invalidSnapshotError(head, await aggregate.highestSequence())
-    })
+    await this.deps.aggregates.readTagged(
+      head.aggregateIdentifier,
+      async aggregate => {
+        if (!(await aggregate.has(head.sequenceNumber)))
+          throw invalidSnapshotError(head, await aggregate.highestSequence())
+      },
+      caller
+    )
   }
 }
 

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { Semaphore } from '../../../kernel/index.js'
+import { type Limiter, Semaphore } from '../../../kernel/index.js'
 import type { BlockIndex } from '../format/block-index.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'
@@ -18,11 +18,14 @@ const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 export class BlockReader {
   /** Aborts the reads that are waiting for another node. */
   readonly closing = new AbortController()
+  /** Each context has its own queue for disk reads, so that a flood of reads in one context does not starve the others. */
+  readonly #diskReads: Limiter
 
   constructor(
     readonly cache: ReadCache,
     private readonly readOffloaded?: OffloadedReader
   ) {
+    this.#diskReads = cache.limiter.newQueue()
     // Every read that waits for a repair adds a listener.
     setMaxListeners(0, this.closing.signal)
   }
@@ -31,8 +34,8 @@ export class BlockReader {
    * Returns the concurrency limiter for reads of this segment. Remote reads can be slow, so they must not share the limiter for disk reads.
    * `readOffloaded` enforces its own limit.
    */
-  limiterFor(segment: Segment): Semaphore {
-    return segment.isOffloaded ? UNLIMITED : this.cache.limiter
+  limiterFor(segment: Segment): Limiter {
+    return segment.isOffloaded ? UNLIMITED : this.#diskReads
   }
 
   index(segment: Segment): BlockIndex | Promise<BlockIndex> {

@@ -1,5 +1,5 @@
 import { LRUCache } from 'lru-cache'
-import { defaultNumber, Semaphore } from '../../../kernel/index.js'
+import { defaultNumber, type Limiter, Semaphore } from '../../../kernel/index.js'
 import { CacheBudget } from '../../cache-budget.js'
 import { OpenFileCache } from './open-file-cache.js'
 
@@ -87,7 +87,11 @@ export class ReadCache {
   }
 
   /** Loads and caches a value after a miss. Concurrent callers share one load. Failures are not cached. */
-  load<T extends Cacheable>(key: number, load: () => Promise<T>, limiter = this.limiter): Promise<T> {
+  load<T extends Cacheable>(
+    key: number,
+    load: () => Promise<T>,
+    limiter: Limiter = this.limiter
+  ): Promise<T> {
     this.#misses++
     return this.#load(key, () => limiter.run(load), false)
   }
@@ -97,7 +101,7 @@ export class ReadCache {
     return this.limiter.available > this.limiter.permits / 2 && this.#aheadBytes < this.bytesMax / 4
   }
 
-  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter = this.limiter): void {
+  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter = this.limiter): void {
     this.#readsAhead++
     // A reader that needs this block will load it again and get the error.
     this.#load(key, () => limiter.run(load), true).catch(() => {})

@@ -1,0 +1,15 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
+
+setFlagsFromString('--expose-gc')
+const collectGarbage = runInNewContext('gc') as () => void
+
+/** Returns the size of this process's heap and buffers, after collecting the garbage. */
+export async function liveBytes(): Promise<number> {
+  await yieldToEventLoop(systemClock)
+  // Buffers are freed concurrently, and the second collection waits for that.
+  for (let i = 0; i < 2; i++) collectGarbage()
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}
