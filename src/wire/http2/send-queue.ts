@@ -1,6 +1,8 @@
 /** Chunks up to this size are copied, because as views they could pin large buffers in memory while the client reads slowly. */
 const COPIED_BYTES_MAX = 8 * 1024
-const BLOCK_BYTES = 4 * 1024
+/** Blocks grow with the queue, because allocating one costs about as much as filling it. */
+const BLOCK_BYTES_MIN = 4 * 1024
+const BLOCK_BYTES_MAX = 32 * 1024
 
 /** Data that a stream cannot send yet. Large chunks are queued by reference; small ones are coalesced into blocks. */
 export class SendQueue {
@@ -20,9 +22,11 @@ export class SendQueue {
       return
     }
     for (let copied = 0; copied < bytes.length; ) {
-      if (this.#block === undefined || this.#blockLength === BLOCK_BYTES) {
+      if (this.#block === undefined || this.#blockLength === this.#block.length) {
         this.#seal()
-        this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES)
+        this.#block = Buffer.allocUnsafeSlow(
+          Math.min(BLOCK_BYTES_MAX, Math.max(BLOCK_BYTES_MIN, this.bytes >> 2))
+        )
       }
       const length = bytes.copy(this.#block, this.#blockLength, copied)
       this.#blockLength += length

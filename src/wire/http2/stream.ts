@@ -35,6 +35,7 @@ export interface Http2StreamOwner {
 }
 
 const END_OF_DATA = Buffer.alloc(0)
+const LIMIT_CHECK_INTERVAL_BYTES = 8 * 1024
 
 /** One HTTP/2 stream: a request and its response (RFC 9113 §5.1). */
 export class Http2Stream implements SchedulableStream {
@@ -96,6 +97,9 @@ export class Http2Stream implements SchedulableStream {
       copyBytes(body, scheduler.output.bytes, at + head.length)
       return true
     }
+    // Check the memory limits for the first message in the queue, and then once per interval.
+    const offset = this.queuedBytes % LIMIT_CHECK_INTERVAL_BYTES
+    const isCheckDue = offset === 0 || offset + length >= LIMIT_CHECK_INTERVAL_BYTES
     this.#queue ??= new SendQueue()
     this.#queue.add(head)
     this.#queue.add(body)
@@ -103,7 +107,8 @@ export class Http2Stream implements SchedulableStream {
     scheduler.enqueue(this)
     // Once a write has returned false, every write returns false until `onDrain`, even if space frees up in the meantime.
     this.#isDrainAwaited ||=
-      this.queuedBytes >= scheduler.streamBufferBytes || (this.queuedBytes > 0 && !this.memory.fits(0))
+      this.queuedBytes >= scheduler.streamBufferBytes ||
+      (isCheckDue && this.queuedBytes > 0 && !this.memory.fits(0))
     return !this.#isDrainAwaited
   }
 
