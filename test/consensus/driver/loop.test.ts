@@ -77,3 +77,18 @@ t.test('a run that exhausts its time budget yields to the event loop', async t =
   t.same(order.slice(6), ['e', 'flush'])
   t.equal(subject.yields, 2)
 })
+
+for (const wake of ['wake', 'wakeApply'] as const)
+  t.test(`a group that uses up every time slice does not starve the others (${wake})`, async t => {
+    const { subject, order, task, deferred } = loop(2)
+    for (const { step } of [task('busy', 100), task('other', 1)]) {
+      const both = { step, apply: step }
+      subject[wake](both)
+    }
+    await microtasks()
+    for (let i = 0; i < 2; i++) deferred.shift()!()
+    t.same(
+      order.filter(name => name !== 'flush'),
+      ['busy', 'other', 'busy']
+    )
+  })

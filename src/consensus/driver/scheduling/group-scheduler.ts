@@ -26,14 +26,17 @@ export interface GroupSchedulerOptions {
  */
 const GROUPS_PER_SLICE = 64
 
+const step = (task: StepTask, untilMs: number) => task.step(untilMs)
+const apply = (task: ApplyTask, untilMs: number) => task.apply(untilMs)
+
 /**
  * Schedules the groups that have work, round-robin. If the scheduler is idle, new work is handled in the current event loop iteration. When
  * a run exhausts its time budget, the scheduler yields to the event loop so that sockets can be read.
  */
 export class GroupScheduler {
   yields = 0
-  #dirty = new Set<StepTask>()
-  #applying = new Set<ApplyTask>()
+  readonly #dirty = new Set<StepTask>()
+  readonly #applying = new Set<ApplyTask>()
   #isScheduled = false
   #isRunning = false
 
@@ -86,9 +89,9 @@ export class GroupScheduler {
 
   #runUntil(untilMs: number): void {
     for (;;) {
-      this.#stepAll(untilMs)
+      this.#runRound(this.#dirty, step, untilMs)
       this.options.flush()
-      this.#applyAll(untilMs)
+      this.#runRound(this.#applying, apply, untilMs)
       if (this.isIdle) return
       if (this.options.now() >= untilMs) {
         this.#yield()
@@ -97,32 +100,16 @@ export class GroupScheduler {
     }
   }
 
-  /** Steps each group once. A group that is woken in the meantime is stepped in the next iteration. */
-  #stepAll(untilMs: number): void {
-    if (this.#dirty.size === 0) return
-    const tasks = this.#dirty
-    this.#dirty = new Set()
-    let isLate = false
+  /**
+   * Gives each waiting task one time slice, until the deadline `untilMs`. A task with more work moves behind those that have not had their
+   * turn, or it would use up every run before they are reached.
+   */
+  #runRound<Task>(tasks: Set<Task>, work: (task: Task, untilMs: number) => boolean, untilMs: number): void {
+    let turns = tasks.size
     for (const task of tasks) {
-      if (isLate) this.#dirty.add(task)
-      else {
-        if (task.step(this.options.now() + this.options.sliceMs)) this.#dirty.add(task)
-        isLate = this.options.now() >= untilMs
-      }
-    }
-  }
-
-  #applyAll(untilMs: number): void {
-    if (this.#applying.size === 0) return
-    const tasks = this.#applying
-    this.#applying = new Set()
-    let isLate = false
-    for (const task of tasks) {
-      if (isLate) this.#applying.add(task)
-      else {
-        if (task.apply(this.options.now() + this.options.sliceMs)) this.#applying.add(task)
-        isLate = this.options.now() >= untilMs
-      }
+      tasks.delete(task)
+      if (work(task, this.options.now() + this.options.sliceMs)) tasks.add(task)
+      if (--turns === 0 || this.options.now() >= untilMs) return
     }
   }
 
