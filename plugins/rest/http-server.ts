@@ -24,8 +24,9 @@ import { type AuthGuard, reauthorizeAfterBody } from './access/guard.js'
 import { checkHostHeader } from './access/host-check.js'
 import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
+import { HandlerQueue } from './handler-queue.js'
 import type { IncomingRequest } from './incoming-request.js'
-import type { LimitMeters } from './meters/limit-meters.js'
+import { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
 import { RequestLimits } from './request-limits.js'
 import { estimateParsedBytes, ownerOfRequest, reserveForRequest } from './request-memory.js'
@@ -127,8 +128,9 @@ function observeRequests(app: FastifyInstance, options: HttpServerOptions): void
 }
 
 function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
-  const { guard, allowedHosts = [], clock = systemClock, limitMeters } = options
+  const { guard, allowedHosts = [], clock = systemClock, limitMeters = new LimitMeters() } = options
   const limits = new RequestLimits(clock, limitMeters)
+  const handlers = new HandlerQueue(clock, limitMeters)
   limits.limitPipelining(app.server)
   app.addHook('onRequest', ({ socket }, _reply, done) => limits.pace(socket, done))
   if (guard === undefined) {
@@ -146,7 +148,9 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
     limits.limitBody(fastifyRequest.raw, request)
     done(null, payload)
   })
-  app.addHook('preValidation', (request, _reply, done) => limits.paceBody(incoming(request), done))
+  app.addHook('preValidation', (request, reply, done) =>
+    handlers.add(incoming(request).memory.owner.caller, reply.raw, done)
+  )
   app.addHook('preHandler', async request => {
     const { memory, body } = incoming(request)
     if (body) admit(memory, estimateParsedBytes(body))

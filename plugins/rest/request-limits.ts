@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { type Clock, TickBudget } from '../../src/kernel/index.js'
 import { NO_RIGHTS } from '../../src/wire/index.js'
 import type { IncomingRequest } from './incoming-request.js'
-import { LimitMeters } from './meters/limit-meters.js'
+import type { LimitMeters } from './meters/limit-meters.js'
 
 /** Maximum body size for unauthenticated callers. It is enough for the login form. */
 const ANONYMOUS_BODY_BYTES_MAX = 16 * 1024
@@ -15,22 +15,17 @@ const DELAY_MS = 100
 const LINGER_MS = 10_000
 /** A request takes about 0.2 ms of CPU time, and one event loop iteration can read tens of thousands of pipelined ones. */
 const STARTED_PER_ITERATION_MAX = 64
-/** Parsing this many characters takes tens of milliseconds, and one iteration can complete hundreds of bodies. */
-const PARSED_PER_ITERATION_MAX = 2 * 1024 * 1024
-/** A shorter body never waits, because `STARTED_PER_ITERATION_MAX` bounds those well enough. */
-const PACED_BODY_LENGTH_MIN = 32 * 1024
 
 /** Bounds the resources that requests can consume on one port, regardless of their route. */
 export class RequestLimits {
   readonly #throttled = new WeakSet<Socket>()
   readonly #budget = new TickBudget(STARTED_PER_ITERATION_MAX)
-  readonly #bodyBudget = new TickBudget(PARSED_PER_ITERATION_MAX)
   #second = 0
   #responses = 0
 
   constructor(
     private readonly clock: Clock,
-    private readonly meters = new LimitMeters()
+    private readonly meters: LimitMeters
   ) {}
 
   /** Closes connections that pipeline too many requests. */
@@ -51,26 +46,6 @@ export class RequestLimits {
     this.#budget.run(() => {
       if (socket.destroyed) return
       this.#budget.spend(1)
-      proceed()
-    })
-  }
-
-  /** Like `pace`, for a request whose body is about to be parsed. If the caller disconnects meanwhile, the body is dropped with its charge. */
-  paceBody(request: { readonly socket: Socket; body?: string | undefined }, proceed: () => void): void {
-    const { socket } = request
-    const length = request.body?.length ?? 0
-    if (length < PACED_BODY_LENGTH_MIN) {
-      proceed()
-      return
-    }
-    const drop = () => {
-      request.body = undefined
-    }
-    socket.once('close', drop)
-    this.#bodyBudget.run(() => {
-      socket.off('close', drop)
-      if (socket.destroyed) return
-      this.#bodyBudget.spend(length)
       proceed()
     })
   }

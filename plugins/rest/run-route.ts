@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
@@ -21,12 +20,8 @@ export async function runRoute(
   log: Logger
 ): Promise<HttpResponse | undefined> {
   const input = await validateRequest(request)
-  // A pipelined request must wait until the socket is assigned to its response. If its handler started earlier, a disconnect would not emit
-  // the `close` event that stops the handler.
-  if (raw.socket === null) {
-    await once(raw, 'socket')
-    checkPermission(request)
-  }
+  // The permission may have been revoked while the request waited for its turn.
+  checkPermission(request)
   // If the caller disconnected during authentication, `close` has already been emitted.
   if (raw.destroyed || request.socket.destroyed) return undefined
   const closed = new AbortController()
