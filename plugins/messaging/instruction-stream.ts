@@ -15,6 +15,8 @@ import { InstructionAcks } from './instruction-acks.js'
 
 /** Maximum number of warnings logged per stream. Without this limit, a client could fill the disk by sending invalid messages. */
 const WARNINGS_MAX = 10
+/** Estimated memory of a stream whose call has ended, and that is waiting to be closed. */
+const CLOSING_STREAM_BYTES = 6 * 1024
 
 /** The server-side state of a client's stream. It is implemented in `src/messaging`. */
 export interface ClientStream {
@@ -111,7 +113,13 @@ export class InstructionStream implements StreamListener {
 
   /** Closing is sliced too, because one lost connection can end thousands of streams. */
   onCancel(): void {
-    this.#schedule(() => this.options.stream.close('connection lost'))
+    // The call's own reservation ends now. Without another, a client could open streams faster than they are closed.
+    const memory = this.options.call.memory.fork()
+    memory.charge(CLOSING_STREAM_BYTES)
+    this.#schedule(() => {
+      memory.close()
+      this.options.stream.close('connection lost')
+    })
   }
 
   onDrain(): void {

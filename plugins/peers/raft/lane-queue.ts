@@ -1,4 +1,5 @@
 import { type GroupMessage, MessageType, recordBytesMax } from '../../../src/consensus/index.js'
+import { Fifo } from '../../../src/kernel/index.js'
 import { FRAME_BYTES_MAX } from '../../../src/peers/index.js'
 
 /**
@@ -6,9 +7,7 @@ import { FRAME_BYTES_MAX } from '../../../src/peers/index.js'
  * each group is retained, because it supersedes the earlier ones.
  */
 export class LaneQueue {
-  #waiting: GroupMessage[] = []
-  /** Index of the first message in `#waiting` that has not been taken. */
-  #next = 0
+  readonly #waiting = new Fifo<GroupMessage>()
   readonly #heartbeats = new Map<number, GroupMessage>()
   readonly #responses = new Map<number, GroupMessage>()
   #bytes = 0
@@ -20,7 +19,7 @@ export class LaneQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#next === this.#waiting.length && this.#heartbeats.size === 0 && this.#responses.size === 0
+    return this.#waiting.length === 0 && this.#heartbeats.size === 0 && this.#responses.size === 0
   }
 
   /** Queues a message, or returns false if the queue is full. Heartbeats always fit, because there is at most one per group. */
@@ -43,24 +42,20 @@ export class LaneQueue {
     this.#drain(this.#heartbeats, taken)
     this.#drain(this.#responses, taken)
     let bytes = 0
-    while (this.#next < this.#waiting.length) {
-      const message = this.#waiting[this.#next] as GroupMessage
-      const size = recordBytesMax(message)
+    while (this.#waiting.length > 0) {
+      const size = recordBytesMax(this.#waiting.first!)
       if (bytes > 0 && bytes + size > FRAME_BYTES_MAX) break
       bytes += size
-      taken.push(message)
-      this.#next++
+      taken.push(this.#waiting.shift()!)
     }
     this.#bytes -= bytes
-    this.#compact()
     return taken
   }
 
   /** Discards all messages and returns how many there were. */
   clear(): number {
-    const count = this.#waiting.length - this.#next + this.#heartbeats.size + this.#responses.size
-    this.#waiting = []
-    this.#next = 0
+    const count = this.#waiting.length + this.#heartbeats.size + this.#responses.size
+    this.#waiting.clear()
     this.#bytes = 0
     this.#heartbeats.clear()
     this.#responses.clear()
@@ -76,12 +71,5 @@ export class LaneQueue {
     if (newest.size === 0) return
     for (const message of newest.values()) taken.push(message)
     newest.clear()
-  }
-
-  #compact(): void {
-    if (this.#next === this.#waiting.length) this.#waiting = []
-    else if (this.#next < 1024 || this.#next * 2 < this.#waiting.length) return
-    else this.#waiting = this.#waiting.slice(this.#next)
-    this.#next = 0
   }
 }

@@ -1,4 +1,4 @@
-import type { Clock } from '../../kernel/index.js'
+import { type Clock, Fifo } from '../../kernel/index.js'
 
 /** No further task starts in an event loop tick once the tasks of that tick have taken this long. */
 const SLICE_MS = 10
@@ -14,7 +14,7 @@ const SHARED_LANE = ''
  */
 export class FairScheduler {
   /** The waiting tasks by context, with the next context first. */
-  readonly #lanes = new Map<string, Set<() => void>>()
+  readonly #lanes = new Map<string, Fifo<() => void>>()
   #spentMs = 0
   #isTickScheduled = false
 
@@ -22,7 +22,7 @@ export class FairScheduler {
 
   get waiting(): number {
     let waiting = 0
-    for (const { size } of this.#lanes.values()) waiting += size
+    for (const { length } of this.#lanes.values()) waiting += length
     return waiting
   }
 
@@ -34,10 +34,9 @@ export class FairScheduler {
 
   /** Like `run`, but never runs the task before returning. */
   enqueue(context: string, task: () => void): void {
-    this.#lanes.set(
-      context,
-      (this.#lanes.get(context) ?? new Set<() => void>()).add(() => task())
-    )
+    const lane = this.#lanes.get(context) ?? new Fifo()
+    lane.push(task)
+    this.#lanes.set(context, lane)
     this.#scheduleTick()
   }
 
@@ -110,11 +109,10 @@ export class FairScheduler {
     // A lane that is set again moves to the end, where this loop visits it again.
     for (const [context, lane] of this.#lanes) {
       if (this.#spentMs >= SLICE_MS) return
-      const [task] = lane
-      lane.delete(task!)
+      const task = lane.shift()!
       this.#lanes.delete(context)
-      if (lane.size > 0) this.#lanes.set(context, lane)
-      this.#execute(task!)
+      if (lane.length > 0) this.#lanes.set(context, lane)
+      this.#execute(task)
     }
   }
 }

@@ -2,6 +2,7 @@ import t from 'tap'
 import { PendingProposals } from '../../../src/consensus/driver/requests/pending-proposals.js'
 import { NotStoredError, OutcomeUnknownError } from '../../../src/consensus/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
+import { liveBytes } from '../../support/live-memory.js'
 
 /** Creates three proposals of one byte each. The first two are in the log, at indexes 5 and 6 of term 1. */
 function threeProposals() {
@@ -46,3 +47,17 @@ t.test(
     t.equal(budget.bytes, 0)
   }
 )
+
+t.test('an applied proposal is released while later ones are still pending', async t => {
+  const pending = new PendingProposals(1, { bytes: 0 })
+  const ignore = () => {}
+  const before = await liveBytes()
+  for (let index = 1; index <= 64; index++) {
+    const data = Buffer.alloc(1024 * 1024)
+    pending.add({ data, resolve: ignore, reject: ignore, proposedMs: 0, index: 0, term: 0 })
+    pending.accepted(1, index, 1)
+    pending.applied(index - 1, 1, undefined)
+  }
+  t.ok((await liveBytes()) - before < 8 * 1024 * 1024)
+  t.equal(pending.count, 1)
+})

@@ -4,6 +4,7 @@ import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import { FairScheduler } from '../../../src/messaging/index.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { messageSchema, wrapMessage } from '../../../src/wire/index.js'
+import { smallAdmission } from '../../support/admission.js'
 
 const FIELDS = { subscribe: 1, response: 4 }
 
@@ -12,11 +13,17 @@ t.test(
   async t => {
     const clock = new ManualClock()
     const scheduler = new FairScheduler(clock)
+    const { memory } = smallAdmission()
     const events: string[] = []
     const open = (context: string, name: string) => {
       const note = (what: string) => () => events.push(`${name} ${what}`)
       const stream = new InstructionStream({
-        call: { context, pause: note('paused'), resume: note('resumed') } as unknown as StreamCall,
+        call: {
+          context,
+          memory: memory.reserve({ context, caller: name, client: name }),
+          pause: note('paused'),
+          resume: note('resumed')
+        } as unknown as StreamCall,
         stream: { clientId: name, resume: () => {}, close: note('closed'), terminate: note('terminated') },
         schema: messageSchema('command.CommandProviderOutbound'),
         fields: { ack: 5, instructionId: 6, outboundAck: 1 },
@@ -38,6 +45,7 @@ t.test(
     open('quiet', 'q').send(FIELDS.subscribe)
     for (const { send } of noisy.slice(0, 2)) send(FIELDS.response)
     noisy[2]!.stream.onCancel()
+    t.ok(memory.node.used > 0, 'a stream is charged for until it has been closed')
     const turns = [events.splice(0)]
     while (scheduler.waiting > 0) {
       await new Promise(setImmediate)
@@ -50,5 +58,6 @@ t.test(
       ['n3 subscribed'],
       ['n2 responded', 'n2 resumed', 'n3 closed', 'n3 resumed']
     ])
+    t.equal(memory.node.used, 0)
   }
 )

@@ -3,6 +3,7 @@ import t from 'tap'
 import { LaneQueue } from '../../../plugins/peers/raft/lane-queue.js'
 import { recordBytesMax } from '../../../src/consensus/wire/index.js'
 import { FRAME_BYTES_MAX } from '../../../src/peers/index.js'
+import { liveBytes } from '../../support/live-memory.js'
 import { append, heartbeat } from './transports.js'
 
 t.test('dequeues each message once, in order and in frame-sized batches, and tracks the queued bytes', t => {
@@ -62,4 +63,15 @@ t.test('a long queue keeps its order while it is dequeued frame by frame', async
   t.ok(batches.length >= (3000 * 2000) / FRAME_BYTES_MAX)
   t.equal(batches.flat().join(), added.join())
   t.equal(queue.bytes, 0)
+})
+
+t.test('a message that has been taken is released, even if the queue never runs empty', async t => {
+  const queue = new LaneQueue(4 * FRAME_BYTES_MAX)
+  const before = await liveBytes()
+  for (let index = 1; index <= 64; index++) {
+    queue.add(append(1, index, Buffer.alloc(FRAME_BYTES_MAX)))
+    if (index > 1) queue.take()
+  }
+  t.ok((await liveBytes()) - before < 8 * FRAME_BYTES_MAX)
+  t.notOk(queue.isEmpty)
 })

@@ -1,3 +1,4 @@
+import { Fifo } from '../../../kernel/index.js'
 import { StorageFullError } from '../../../storage/index.js'
 import type { Index, Term } from '../../core/index.js'
 import { NotStoredError, OutcomeUnknownError } from '../errors.js'
@@ -17,13 +18,10 @@ export interface ProposalBudget {
   bytes: number
 }
 
-const COMPACTION_THRESHOLD = 1024
-
 /** The pending proposals of one group: those waiting for the core to accept them, and those in the log, ordered by index. */
 export class PendingProposals {
   waiting: Proposal[] = []
-  #inLog: Proposal[] = []
-  #head = 0
+  readonly #inLog = new Fifo<Proposal>()
   /** Proposals whose entries this node overwrote after it became leader again. The entries may survive in another member's log. */
   #overwritten: Proposal[] = []
 
@@ -33,7 +31,7 @@ export class PendingProposals {
   ) {}
 
   get count(): number {
-    return this.waiting.length + this.#inLog.length - this.#head + this.#overwritten.length
+    return this.waiting.length + this.#inLog.length + this.#overwritten.length
   }
 
   add(proposal: Proposal): void {
@@ -43,7 +41,7 @@ export class PendingProposals {
 
   /** Records that the core has accepted the first `count` waiting proposals, at consecutive indexes starting at `first`. */
   accepted(count: number, first: Index, term: Term): void {
-    while (this.#head < this.#inLog.length && this.#inLog.at(-1)!.index >= first) {
+    while (this.#inLog.length > 0 && this.#inLog.last!.index >= first) {
       this.#overwritten.push(this.#inLog.pop()!)
     }
     const proposals = count === this.waiting.length ? this.waiting : this.waiting.slice(0, count)
@@ -66,12 +64,7 @@ export class PendingProposals {
       else
         proposal.reject(new NotStoredError(this.group, 'the leader changed, and the entry was overwritten'))
     }
-    while (this.#head < this.#inLog.length) {
-      const proposal = this.#inLog[this.#head]!
-      if (proposal.index > index) break
-      this.#remove()
-      settle(proposal)
-    }
+    while (this.#inLog.length > 0 && this.#inLog.first!.index <= index) settle(this.#shiftInLog())
     if (this.#overwritten.length > 0)
       this.#takeOverwritten(proposal => proposal.index <= index).forEach(settle)
   }
@@ -140,12 +133,7 @@ export class PendingProposals {
 
   #rejectWhile(matches: (proposal: Proposal) => boolean, error: () => unknown): void {
     for (const { reject } of this.#takeOverwritten(matches)) reject(error())
-    while (this.#head < this.#inLog.length) {
-      const proposal = this.#inLog[this.#head]!
-      if (!matches(proposal)) return
-      this.#remove()
-      proposal.reject(error())
-    }
+    while (this.#inLog.length > 0 && matches(this.#inLog.first!)) this.#shiftInLog().reject(error())
   }
 
   #rejectAll(proposals: readonly Proposal[], error: () => unknown): void {
@@ -155,15 +143,9 @@ export class PendingProposals {
     }
   }
 
-  #remove(): void {
-    this.budget.bytes -= this.#inLog[this.#head]!.data.length
-    this.#head++
-    if (this.#head === this.#inLog.length) {
-      this.#inLog = []
-      this.#head = 0
-    } else if (this.#head >= COMPACTION_THRESHOLD && this.#head * 2 >= this.#inLog.length) {
-      this.#inLog = this.#inLog.slice(this.#head)
-      this.#head = 0
-    }
+  #shiftInLog(): Proposal {
+    const proposal = this.#inLog.shift()!
+    this.budget.bytes -= proposal.data.length
+    return proposal
   }
 }
