@@ -31,7 +31,9 @@ export function autoWidthTable(rows: readonly (readonly unknown[])[]): string {
 
 /** Formats members as `node-1[PRIMARY],node-2[PRIMARY]`, followed by the status of any pending membership change. */
 export function formatMembers({ roles, ...pending }: MembershipJson): string {
-  const listed = roles.map(({ node, role }) => `${node}[${role}]`).join(',')
+  // The order in which the members joined is a matter of chance. List the primaries first, and sort by name.
+  const sorted = [...roles].sort(byName(({ node, role }) => `${role === 'PRIMARY' ? 0 : 1}${node}`))
+  const listed = sorted.map(({ node, role }) => `${node}[${role}]`).join(',')
   if (!pending.changePending) return listed
   const since = new Date(pending.pendingSince ?? 0).toISOString()
   return `${listed} (changing since ${since}${pending.waitsFor ? `, waiting for ${pending.waitsFor}` : ''})`
