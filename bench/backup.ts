@@ -43,7 +43,7 @@ try {
 } finally {
   client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 /**

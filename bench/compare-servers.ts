@@ -62,7 +62,7 @@ export async function compareServers(
     for (const { server, clients } of all) {
       for (const client of clients) client.close()
       await server.stop()
-      server.remove()
+      await server.remove()
     }
   }
   return compare(all)

@@ -42,7 +42,7 @@ try {
   client.close()
   handler.close()
   await own?.stop()
-  own?.remove()
+  await own?.remove()
 }
 console.log(table(rows))
 if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(report(), null, 2)}\n`)

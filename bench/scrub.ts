@@ -43,7 +43,7 @@ try {
 } finally {
   client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 /** Appends for `--seconds` while calling `poll` a few times per second, and returns the p99 latency. */

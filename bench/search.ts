@@ -36,7 +36,7 @@ try {
 } finally {
   client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 function appends(name: string): Promise<Row> {

@@ -33,6 +33,6 @@ try {
     )
   }
 } finally {
-  await Promise.all(started.map(({ server }) => server.stop().then(() => server.remove())))
+  await Promise.all(started.map(({ server }) => server.remove()))
   rmSync(checkout, { recursive: true })
 }

@@ -58,7 +58,7 @@ try {
 } finally {
   client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 function listEvents(): Promise<void> {

@@ -44,7 +44,7 @@ try {
   client.close()
   transformations.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 async function compare(round: number, sender: Worker) {

@@ -30,7 +30,7 @@ try {
 } finally {
   client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 /** Simulates open dashboards by their update streams, their only load on a node. Real browsers would compete with it for CPU. */

@@ -34,7 +34,7 @@ try {
 } finally {
   for (const client of clients) client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 }
 
 async function appends(small: TaggedClient): Promise<void> {

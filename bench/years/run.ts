@@ -41,7 +41,7 @@ try {
   console.log((await large.indexMetrics()).join('\n'))
 } finally {
   await Promise.all([small.stop(), large.stop()])
-  small.server.remove()
+  await small.server.remove()
 }
 
 /** Starts a server on the directory, filling it first if it does not exist. The measured process is always new, so its caches are cold. */

@@ -30,7 +30,7 @@ t.test(
     t.teardown(async () => {
       client.close()
       await server.stop()
-      server.remove()
+      await server.remove()
     })
     const ask = (method: string, request: Buffer) => client.unary(method, request).answer
     const monitor = [{ role: 'MONITOR', context: 'default' }]

@@ -57,8 +57,7 @@ t.test(
     const client = new Client(server.address, credentials.createInsecure())
     t.teardown(async () => {
       client.close()
-      await server.stop('SIGKILL')
-      server.remove()
+      await server.remove()
     })
     for (const context of ['deleted', 'kept']) {
       await createContext(server, context, false)

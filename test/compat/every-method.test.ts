@@ -15,8 +15,7 @@ t.test('every method in the proto files is implemented', { timeout: 300_000 }, a
   const client = new Client(server.address, credentials.createInsecure())
   t.teardown(async () => {
     client.close()
-    await server.stop('SIGKILL')
-    server.remove()
+    await server.remove()
   })
   const paths = readdirSync(PROTO)
     .filter(name => name.endsWith('.proto'))

@@ -24,7 +24,7 @@ t.test(
     })
     t.teardown(async () => {
       await server.stop()
-      server.remove()
+      await server.remove()
     })
     const systemToken = readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
     const created = await fetch(`${server.url}/v1/applications`, {

@@ -20,7 +20,7 @@ t.test(
     t.teardown(async () => {
       events.close()
       await server.stop()
-      server.remove()
+      await server.remove()
     })
     await events.append('kept', 0, 3, 10)
     const { paths } = (await call(`${server.url}/v3/api-docs`)).body as { paths: Record<string, object> }

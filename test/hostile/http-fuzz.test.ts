@@ -18,7 +18,7 @@ async function start(properties: Readonly<Record<string, string>> = {}) {
   t.teardown(async () => {
     watch.stop()
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   return { server, watch }
 }

@@ -35,7 +35,7 @@ const client = new EventClient(server.address, 'default', TOKEN)
 t.teardown(async () => {
   client.close()
   await server.stop()
-  server.remove()
+  await server.remove()
 })
 
 async function send(

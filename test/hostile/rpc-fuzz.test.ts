@@ -25,7 +25,7 @@ t.test('random input on the gRPC port neither crashes the server nor leaks calls
   t.teardown(async () => {
     watch.stop()
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const rpcs = await servedRpcs(server)
   t.ok(rpcs.length >= 20, `${rpcs.length} rpcs are served`)

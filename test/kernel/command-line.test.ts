@@ -104,7 +104,7 @@ function launch(
   })
   t.teardown(async () => {
     if (server.exitCode === null) await server.stop('SIGKILL')
-    server.remove()
+    await server.remove()
   })
   return server
 }

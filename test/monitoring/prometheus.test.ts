@@ -38,7 +38,7 @@ t.test('Prometheus monitors three nodes with the shipped files', { skip, timeout
   })
   t.teardown(async () => {
     for (const name of NAMES) await nodes.kill(name)
-    for (const name of NAMES.slice(0, 2)) nodes.server(name).remove()
+    for (const name of NAMES.slice(0, 2)) await nodes.server(name).remove()
   })
   const actuatorPorts = await freePorts(NAMES.length)
   const first = `localhost:${(await nodes.ports('node-1')).internal}`

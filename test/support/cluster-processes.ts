@@ -93,7 +93,7 @@ export class ClusterProcesses {
 
   async remove(): Promise<void> {
     await Promise.all([...this.#servers.values()].map(server => server.stop('SIGKILL')))
-    for (const server of this.#servers.values()) server.remove()
+    for (const server of this.#servers.values()) await server.remove()
   }
 }
 

@@ -138,7 +138,9 @@ export class ServerProcess {
     if (this.exitCode === null) process.kill(-this.pid, signal)
   }
 
-  remove(): void {
+  /** Kills the process if it is still running, and deletes its directory. */
+  async remove(): Promise<void> {
+    await this.stop('SIGKILL')
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 })
   }
 }

@@ -25,7 +25,7 @@ async function saveSingleNode(name: string, signal: NodeJS.Signals): Promise<voi
   if (signal === 'SIGTERM') await saveBackup(server)
   await server.stop(signal)
   save(name, server.directory)
-  server.remove()
+  await server.remove()
 }
 
 async function saveBackup(server: ServerProcess): Promise<void> {

@@ -121,7 +121,7 @@ t.test('no server method lets a message bypass the interceptors', async t => {
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': `+${plugins}/strict.mjs` } })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const session = connect(t, server.grpcPort)
   const call = (method: string, ...messages: Buffer[]) =>

@@ -29,7 +29,7 @@ t.test('an operator can form a three-node cluster with the CLI and monitor its s
   )
   t.teardown(async () => {
     await Promise.all(nodes.filter(({ exitCode }) => exitCode === null).map(node => node.stop('SIGKILL')))
-    for (const node of nodes) node.remove()
+    for (const node of nodes) await node.remove()
   })
   const [first, second, third] = nodes as [ServerProcess, ServerProcess, ServerProcess]
   const run = async (node: ServerProcess, ...args: string[]) => {

@@ -133,8 +133,8 @@ export class RaftProcess {
     return this.#end('SIGTERM')
   }
 
-  remove(): void {
-    this.#server?.remove()
+  async remove(): Promise<void> {
+    await this.#server?.remove()
   }
 
   #port(pattern: RegExp): number {

@@ -151,7 +151,7 @@ export class RaftProcesses {
   async remove(): Promise<void> {
     await Promise.all(this.nodes.map(node => node.kill()))
     await Promise.all([...this.#links.values()].map(proxy => proxy.close()))
-    for (const node of this.nodes) node.remove()
+    for (const node of this.nodes) await node.remove()
     this.security?.remove()
   }
 }

@@ -29,7 +29,7 @@ t.test('no route or rpc reveals a tenant to a caller without a token', { timeout
       'myelin.backup.age-max': '1d'
     }
   })
-  t.teardown(() => server.stop().finally(() => server.remove()))
+  t.teardown(() => server.remove())
   const administer = async <Json>(method: string, path: string, body?: object) => {
     const headers = { 'AxonIQ-Access-Token': ADMIN_TOKEN, 'Content-Type': 'application/json' }
     const response = await fetch(server.url + path, { method, headers, body: JSON.stringify(body) })

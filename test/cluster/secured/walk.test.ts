@@ -19,7 +19,7 @@ t.test('only public methods and routes work without credentials', { timeout: 120
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const systemToken = readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
   const created = await fetch(`${server.url}/v1/applications`, {
@@ -76,7 +76,7 @@ t.test('only public methods and routes work without credentials', { timeout: 120
     const other = await ServerProcess.start({ standalone: false })
     t.teardown(async () => {
       await other.stop()
-      other.remove()
+      await other.remove()
     })
     const [, port = ''] = /listening for other nodes port=(\d+)/.exec(server.output) ?? []
     const joined = await runMyelin(['register-node', '-S', other.url, '-h', 'localhost', '-p', port])

@@ -44,8 +44,7 @@ const client = new Client(one.address, credentials.createInsecure())
 t.teardown(async () => {
   client.close()
   for (const server of [one, two]) {
-    await server.stop('SIGKILL')
-    server.remove()
+    await server.remove()
   }
 })
 

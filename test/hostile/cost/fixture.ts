@@ -74,8 +74,7 @@ export class Fixture {
     this.bystander?.stop()
     this.#responder?.close()
     this.monitor.stop()
-    await this.server.stop('SIGKILL')
-    this.server.remove()
+    await this.server.remove()
   }
 
   /** Replaces the attacker's handlers, which releases the messages that were queued for them. */

@@ -30,7 +30,7 @@ export class Siege {
       good.close()
       watch.stop()
       await server.stop()
-      server.remove()
+      await server.remove()
     })
     const siege = new Siege(t, server, watch, good)
     t.comment(

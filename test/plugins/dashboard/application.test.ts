@@ -11,7 +11,7 @@ t.test(
   async t => {
     const classPath = await javaProject('framework')
     const server = await ServerProcess.start()
-    t.teardown(() => server.stop('SIGKILL').then(() => server.remove()))
+    t.teardown(() => server.remove())
     const application = new ClientProgram(javaApplication(classPath, [server.address], 'SteeredMain'))
     t.teardown(() => application.kill())
     const tab = await Tab.open(t)

@@ -31,7 +31,7 @@ t.test(
         'axoniq.axonserver.accesscontrol.internal-token': 'a-token-of-all-the-nodes'
       }
     })
-    t.teardown(() => server.stop('SIGKILL').then(() => server.remove()))
+    t.teardown(() => server.remove())
     const { origin } = new URL(server.url)
     const proxy = await listen(t, (incoming, outgoing) => {
       const { method, headers, url = '' } = incoming

@@ -12,7 +12,7 @@ t.test('one node without access control', withBrowser(), async t => {
     standalone: false,
     properties: { 'myelin.http.allowed-hosts': 'axon.example' }
   })
-  t.teardown(() => server.stop('SIGKILL').then(() => server.remove()))
+  t.teardown(() => server.remove())
   const tab = await Tab.open(t, ['--host-resolver-rules=MAP *.example 127.0.0.1', '--no-proxy-server'])
   const { page } = tab
   const base = `http://axon.example:${server.httpPort}`

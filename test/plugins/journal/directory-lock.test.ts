@@ -168,19 +168,20 @@ t.test('when several processes race for a stale lock, only one acquires it', asy
 t.test(
   'a lock from another machine is respected while its content or modification time keeps changing',
   async t => {
-    const foreign = await foreignLock()
+    const identity = await foreignLock()
+    const foreign = (count: number) => identity.replace('{', `{"renewals":${100_000 + count},`)
     const renewals = [
       (path: string) => utimesSync(path, new Date(), new Date()),
-      // Write in place, as servers do. Otherwise a reader could see a file that `writeFileSync` has just truncated.
+      // Write in place and keep the length, as servers do. Otherwise a reader could see only a part of the content.
       (path: string, count: number) => {
         const file = openSync(path, 'r+')
-        writeSync(file, foreign.replace('{', `{"renewals":${1000 + count},`), 0)
+        writeSync(file, foreign(count), 0)
         closeSync(file)
       }
     ]
     for (const renew of renewals) {
-      const directory = t.testdir({ lock: foreign })
-      let count = 0
+      const directory = t.testdir({ lock: foreign(0) })
+      let count = 1
       const renewing = setInterval(() => renew(join(directory, 'lock'), count++), 5)
       t.teardown(() => clearInterval(renewing))
       await t.rejects(lockOf(directory, 50).lock.acquire(), {

@@ -27,7 +27,7 @@ t.test('every route has a description, with examples that match its schemas', as
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const { paths } = (await call(`${server.url}/store/v3/api-docs`)).body as {
     paths: Record<string, Record<string, Described>>
@@ -53,7 +53,7 @@ t.test('every route has a description, with examples that match its schemas', as
 
 t.test('users and applications can be managed without the access-control plugin', async t => {
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-access-control' } })
-  t.teardown(() => server.stop().then(() => server.remove()))
+  t.teardown(() => server.remove())
   t.equal((await call(`${server.url}/v1/users`, 'POST', json({ userName: 'ann' }))).status, 200)
   t.strictSame((await call(`${server.url}/v1/public/applications`)).body, [])
 })

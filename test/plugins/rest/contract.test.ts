@@ -14,7 +14,7 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const send = (path: string, method?: string, init?: RequestInit) => call(server.url + path, method, init)
   const contextNames = async () =>

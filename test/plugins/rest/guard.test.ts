@@ -12,7 +12,7 @@ t.test('the access check of a request cannot be bypassed', { timeout: 60_000 }, 
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const system = readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
   const ask = (path: string, method: string, headers: Record<string, string>, body?: object) =>

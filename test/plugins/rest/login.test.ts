@@ -12,7 +12,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const token = readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
   const send = (path: string, headers: Record<string, string> = {}, method = 'GET', body?: string) =>

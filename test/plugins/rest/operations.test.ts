@@ -15,7 +15,7 @@ t.test('operators can control event processors and read metrics', async t => {
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const ask = (path: string, method?: string) => call(server.url + path, method)
 
@@ -205,7 +205,7 @@ t.test('a node behind a proxy can serve the actuator on a separate port', async 
   })
   t.teardown(async () => {
     await server.stop()
-    server.remove()
+    await server.remove()
   })
   const actuator = `http://localhost:${actuatorPort}/manage`
   t.match(await call(`${actuator}/health`), {

@@ -31,7 +31,7 @@ t.test('browsers get the page, and other clients get a text with a hint', async 
 
 t.test('a server without the dashboard explains how to add it, at startup and at /', async t => {
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-dashboard' } })
-  t.teardown(() => server.stop().then(() => server.remove()))
+  t.teardown(() => server.remove())
   t.match(server.output, 'add dashboard to myelin.plugins')
   t.match(await (await fetch(server.url, { headers: browser })).text(), /is running.*add dashboard to myelin/)
 })

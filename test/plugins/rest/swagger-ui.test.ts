@@ -22,7 +22,7 @@ t.test(
     t.teardown(async () => {
       proxy.close().closeAllConnections()
       await server.stop()
-      server.remove()
+      await server.remove()
     })
     await once(proxy, 'listening')
     const root = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/outer/store/`
