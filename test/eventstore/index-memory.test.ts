@@ -215,7 +215,7 @@ t.test('the indexes of the active segment leave memory when they become too larg
   const checkpointExtent = async (added: readonly string[]) => {
     add(added)
     index.roll(index.active.extent + 1, segment)
-    t.ok(index.pendingBytes > 2 * added.join('').length)
+    t.ok(index.pendingBytes > 10 * added.join('').length, 'the keys that will be written count too')
     await writeIndexes(store, 1, index.pending)
     index.markWritten(1)
   }

@@ -13,6 +13,8 @@ export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilt
 const NOTHING: ReadonlyMap<MapKey, number> = new Map()
 /** Reading this many ids and adding them to the filter takes about 2 ms. */
 const IDS_PER_SLICE = 500
+/** An id is written in two keys. RocksDB holds each key in the batch, in two lock tables and in the memtable. */
+const KEY_COPIES = 8
 /** The most memory for indexes that are in the state store too. It covers a whole segment unless most events start a new aggregate. */
 export const WRITTEN_INDEX_BYTES_MAX = 32 * 1024 * 1024
 
@@ -54,9 +56,12 @@ export class AggregateIndex {
     return this.#complete.slice(this.#written)
   }
 
-  /** Estimated memory of the `pending` indexes. */
+  /** Estimated memory of the `pending` indexes, and of the batch that will write them. */
   get pendingBytes(): number {
-    return memoryBytesOf(this.pending)
+    return this.pending.reduce(
+      (sum, { memoryBytes, idCharacters }) => sum + memoryBytes + KEY_COPIES * idCharacters,
+      0
+    )
   }
 
   /** Returns an aggregate's highest sequence number, -1 if it does not exist, or undefined if `load` must read the number first. */

@@ -44,6 +44,8 @@ export class ExtentIndex {
   readonly timePoints: TimeIndexEntry[] = []
   /** Estimated memory of the runs. With short events or long ids, it is several times the size of the extent. */
   memoryBytes = 0
+  /** The total length of the aggregate ids. */
+  idCharacters = 0
   #nextToken: number
 
   constructor(
@@ -64,14 +66,14 @@ export class ExtentIndex {
     this.#nextToken++
     if (aggregateId === undefined) return
     const run = this.#runs.get(mapKey(aggregateId))
-    this.memoryBytes += run === undefined ? RUN_BYTES + 2 * aggregateId.length : POSITION_BYTES
-    if (run === undefined)
-      this.#runs.set(mapKey(aggregateId), {
-        aggregateId,
-        firstSequence: sequenceNumber,
-        positions: [position]
-      })
-    else run.positions.push(position)
+    if (run !== undefined) {
+      run.positions.push(position)
+      this.memoryBytes += POSITION_BYTES
+      return
+    }
+    this.#runs.set(mapKey(aggregateId), { aggregateId, firstSequence: sequenceNumber, positions: [position] })
+    this.memoryBytes += RUN_BYTES + 2 * aggregateId.length
+    this.idCharacters += aggregateId.length
   }
 
   has(aggregateId: string): boolean {
