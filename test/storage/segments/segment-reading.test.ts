@@ -323,3 +323,20 @@ t.test('a flood of reads in one context does not delay the reads of another', as
   await Promise.all(flood)
   t.equal(limits.cache.stats.waitingReads, 0)
 })
+
+t.test('a point read does not visit cached events beyond its size limit', async t => {
+  const disk = newDisk()
+  const model = new Model()
+  const segments = await openEmpty(disk)
+  for (let i = 0; i < 1000; i++) model.append(segments, [1000])
+  const at = await checkpoint(segments)
+  await segments.close()
+  const cache = new ReadCache({ bytesMax: 8 * MIB, readsMax: 4 })
+  const reopened = await reopen(disk, at, { cache, tailBytesMax: 0 })
+  t.teardown(() => reopened.close())
+  await reopened.cursor(0).next(1, 1)
+  const positions = Array.from({ length: 40 }, (_, i) => framePositions(model, i)[0]!)
+  const hitsBefore = cache.stats.hits
+  t.equal((await reopened.eventsAt(0, positions, 0, positions.length, 1500)).length, 1)
+  t.equal(cache.stats.hits - hitsBefore, 4, 'the index and the block, for two events')
+})

@@ -61,7 +61,10 @@ export class PointReader {
     const inFile = this.#takeFromTail(segment, limit, positions, events)
     if (inFile === 0) return events
     const reader = new SpanReader(this.blocks, segment, limit, positions, events, bytesMax)
-    const spans = firstSpans(this.#plan(segment, limit, positions.slice(0, inFile), events), bytesMax)
+    const spans = firstSpans(
+      this.#plan(segment, limit, positions.slice(0, inFile), events, bytesMax),
+      bytesMax
+    )
     if (spans.length === 0) return events
     const isInPageCache = wereJustRead || spans[0]!.start >= segment.cachedFromOffset
     return isInPageCache && isSmall(spans) && reader.readNow(spans) ? events : reader.readInPool(spans)
@@ -78,16 +81,23 @@ export class PointReader {
     return i
   }
 
-  /** Fills in the events that are in cached blocks, and coalesces the others into spans. */
-  #plan(segment: Segment, limit: number, positions: readonly number[], events: Buffer[]): Span[] {
+  /** Fills in the events that are in cached blocks, and coalesces the others into spans. Stops once the former exceed `bytesMax`. */
+  #plan(
+    segment: Segment,
+    limit: number,
+    positions: readonly number[],
+    events: Buffer[],
+    bytesMax: number
+  ): Span[] {
     const spans: Span[] = []
-    for (let i = 0; i < positions.length; i++) {
+    for (let i = 0, cachedBytes = 0; i < positions.length && cachedBytes <= bytesMax; i++) {
       const position = positions[i]!
       if (position > limit - FRAME_HEADER_BYTES) throwCorrupt(segment, position)
       const cached = this.#cachedBlock(segment, position)
       if (cached !== undefined) {
         events[i] =
           eventIn(cached.bytes, position - cached.location.position) ?? throwCorrupt(segment, position)
+        cachedBytes += events[i]!.length
         continue
       }
       const end = Math.min(position + FRAME_HEADER_BYTES + GUESS_BYTES, limit)
