@@ -50,9 +50,11 @@ export class SendQueue {
     }
   }
 
+  /** Queues the filled part of the block. The rest stays in use, or each five-byte prefix of a large message would pin a whole block. */
   #seal(): void {
-    if (this.#block !== undefined) this.#chunks.push(this.#block.subarray(0, this.#blockLength))
-    this.#block = undefined
+    if (this.#blockLength === 0) return
+    this.#chunks.push(this.#block!.subarray(0, this.#blockLength))
+    this.#block = this.#block!.subarray(this.#blockLength)
     this.#blockLength = 0
   }
 }
