@@ -4,6 +4,8 @@ import type { LimitMeters } from './meters/limit-meters.js'
 
 /** No further handler starts in an event loop iteration once this much time has been spent on starting others. */
 const SLICE_MS = 10
+/** A caller keeps its turn for this long. With one request per turn, cheap requests would be paced by the costliest. */
+const TURN_MS = 4
 
 /**
  * Decides when the handlers of one port start, so that a burst of costly requests cannot stall the node. Callers take turns. The queue
@@ -12,6 +14,8 @@ const SLICE_MS = 10
 export class HandlerQueue {
   /** The waiting requests of each caller, in the order of the callers' next turns. */
   readonly #callers = new Map<string, Set<() => void>>()
+  /** The time that the first of `#callers` has used in its turn. */
+  #turnSpentMs = 0
   #isRunning = false
 
   constructor(
@@ -44,25 +48,28 @@ export class HandlerQueue {
     if (!this.#isRunning) void this.#run()
   }
 
+  /** The first slice starts at once, so that an idle node responds before it reads the FIN of a client that half-closes. */
   async #run(): Promise<void> {
     this.#isRunning = true
     while (this.#callers.size > 0) {
-      await yieldToEventLoop(this.clock)
       const untilMs = this.clock.monotonicMs() + SLICE_MS
-      while (this.#callers.size > 0 && this.clock.monotonicMs() < untilMs) {
-        this.#startNext()
-        // A handler does its work in microtasks, all of which run before the next tick.
-        await new Promise(resolve => process.nextTick(resolve))
-      }
+      while (this.#callers.size > 0 && this.clock.monotonicMs() < untilMs) await this.#startNext()
+      await yieldToEventLoop(this.clock)
     }
     this.#isRunning = false
   }
 
-  #startNext(): void {
+  async #startNext(): Promise<void> {
     const [caller, waiting] = this.#callers.entries().next().value!
     const [takeTurn] = waiting
-    this.#callers.delete(caller)
-    if (waiting.size > 1) this.#callers.set(caller, waiting)
+    const startMs = this.clock.monotonicMs()
     takeTurn?.()
+    // A handler does its work in microtasks, all of which run before the next tick.
+    await new Promise(resolve => process.nextTick(resolve))
+    this.#turnSpentMs += this.clock.monotonicMs() - startMs
+    if (waiting.size > 0 && this.#turnSpentMs < TURN_MS) return
+    this.#turnSpentMs = 0
+    this.#callers.delete(caller)
+    if (waiting.size > 0) this.#callers.set(caller, waiting)
   }
 }

@@ -8,23 +8,25 @@ import { accessControl } from '../../support/access-control.js'
 import { until } from '../../support/cluster-processes.js'
 import { listener } from './fixtures.js'
 
-/** Opens a port whose handler takes 4 ms. The port's next event loop iteration begins only when the test calls `iterate`. */
+const ROLES = ['READ_EVENTS@default']
+
+/** Opens a port whose handler takes 4 ms, or 1 ms for the caller `cheap`. The port's next event loop iteration begins only when the test calls `iterate`. */
 async function start(t: Test) {
   const clock = new ManualClock()
   const deferred: (() => void)[] = []
   clock.defer = task => void deferred.push(task)
-  const { gate } = accessControl({ heavy: ['READ_EVENTS@default'], light: ['READ_EVENTS@default'] })
+  const { gate } = accessControl({ heavy: ROLES, light: ROLES, cheap: ROLES })
   const guard = createAuthGuard({ gate, sessions: new Sessions(clock, 1000), clientOf: () => undefined })
   const http = listener(t, { clock, guard })
   const served: string[] = []
   const handle: HttpRoute['handle'] = async ({ rights }) => {
     await Promise.resolve()
-    clock.advance(4)
+    clock.advance(rights.identity.name === 'cheap' ? 1 : 4)
     served.push(rights.identity.name)
     return {}
   }
   await http.listen([{ method: 'GET', path: '/a', operation: 'LIST_EVENTS', handle }])
-  return {
+  const port = {
     send(token: string, requests = 1) {
       const socket = connect(http.port, '127.0.0.1').on('error', () => {})
       t.teardown(() => socket.destroy())
@@ -44,6 +46,12 @@ async function start(t: Test) {
       return served.splice(0)
     }
   }
+  port.send('light')
+  await until(
+    'an idle queue starts a handler without waiting for an iteration',
+    () => served.pop() !== undefined
+  )
+  return port
 }
 
 t.test('handlers start in time slices, one per connection, and callers take turns', async t => {
@@ -54,6 +62,15 @@ t.test('handlers start in time slices, one per connection, and callers take turn
   await untilWaiting(21)
   t.same(await iterate(), ['heavy', 'light', 'heavy'])
   t.same(await iterate(), ['heavy', 'heavy', 'heavy'])
+})
+
+t.test('a turn is a share of time, so cheap requests are not paced by costly ones', async t => {
+  const { send, untilWaiting, iterate } = await start(t)
+  for (let i = 0; i < 5; i++) send('heavy')
+  await untilWaiting(5)
+  for (let i = 0; i < 10; i++) send('cheap')
+  await untilWaiting(15)
+  t.same(await iterate(), ['heavy', 'cheap', 'cheap', 'cheap', 'cheap', 'heavy'])
 })
 
 t.test('pipelined requests are served in time slices', async t => {
