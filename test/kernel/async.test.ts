@@ -220,6 +220,18 @@ t.test('Semaphore', async t => {
     t.equal(await isPending(later), true)
   })
 
+  t.test('owners take turns, also after their queue has been empty', async t => {
+    const semaphore = new Semaphore(1)
+    for (let round = 0; round < 2; round++) {
+      let order = ''
+      await semaphore.acquire()
+      const tasks = [...'aaaabbc'].map(owner => semaphore.run(async () => (order += owner), owner))
+      semaphore.release()
+      await Promise.all(tasks)
+      t.equal(order, 'abcabaa')
+    }
+  })
+
   t.test('with infinite permits, no task waits', async t => {
     const semaphore = new Semaphore(Number.POSITIVE_INFINITY)
     for (let i = 0; i < 100; i++) void semaphore.run(() => deferred().promise)

@@ -70,11 +70,11 @@ export class RemoteSegmentReader {
       for (const node of new Set([...rotated, self, ...connected()])) {
         try {
           if (node !== self && !connected().includes(node)) throw new Error('it is not connected')
-          const bytes = await this.#slots.run(() =>
+          const read = () =>
             node === self
               ? eventStore.spare.read(name, summary, position, target.length)
               : this.options.rpc.call(node, ReplicaRpc.read, call)
-          )
+          const bytes = await this.#slots.run(read, name)
           if (bytes?.copy(target) === target.length) return
         } catch (error) {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)

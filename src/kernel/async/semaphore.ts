@@ -1,4 +1,8 @@
-type Queue = (() => void)[]
+/** The callers of one owner that are waiting for a permit. Never empty. */
+interface Queue {
+  readonly owner: unknown
+  readonly waiters: (() => void)[]
+}
 
 /** Limits how many tasks run at once. */
 export interface Limiter {
@@ -6,14 +10,14 @@ export interface Limiter {
 }
 
 /**
- * A counting semaphore. Waiting tasks get their permits in FIFO order, unless they are in different queues (see `newQueue`). A queue is
+ * A counting semaphore. The waiting tasks of one owner get their permits in FIFO order, and different owners take turns. The queues are
  * unbounded, so code that uses a semaphore must document what limits the number of callers.
  */
 export class Semaphore implements Limiter {
   #available: number
   #waiting = 0
-  readonly #queue: Queue = []
-  /** The queues that are not empty, in the order of their next turn. */
+  readonly #queues = new Map<unknown, Queue>()
+  /** The same queues, in the order of their next turn. */
   readonly #turns: Queue[] = []
 
   /** `permits` is at least 1, and may be `Infinity`. */
@@ -31,20 +35,29 @@ export class Semaphore implements Limiter {
     return this.#waiting
   }
 
-  /** Runs `task` while holding a permit, and returns its result. If a permit is available, the task starts synchronously. */
-  run<T>(task: () => Promise<T>): Promise<T> {
-    return this.#run(task, this.#queue)
+  /**
+   * Runs `task` while holding a permit, and returns its result. If a permit is available, the task starts synchronously. If contexts share
+   * the semaphore, pass a value that identifies the context as `owner`, so that a flood in one context does not delay the others.
+   */
+  async run<T>(task: () => Promise<T>, owner?: unknown): Promise<T> {
+    if (this.#available > 0) this.#available--
+    else await this.#wait(owner)
+    try {
+      return await task()
+    } finally {
+      this.release()
+    }
   }
 
-  /** Returns a limiter with the same permits, but a queue of its own. The queues take turns, so a long one does not delay the others. */
+  /** Returns a limiter that runs its tasks on behalf of a new owner. */
   newQueue(): Limiter {
-    const queue: Queue = []
-    return { run: task => this.#run(task, queue) }
+    const limiter: Limiter = { run: task => this.run(task, limiter) }
+    return limiter
   }
 
   /** Resolves when the caller holds a permit. Call `release` exactly once afterwards. Prefer `run` if the work fits in one function. */
   acquire(): Promise<void> {
-    if (this.#available === 0) return this.#wait(this.#queue)
+    if (this.#available === 0) return this.#wait(undefined)
     this.#available--
     return Promise.resolve()
   }
@@ -57,23 +70,18 @@ export class Semaphore implements Limiter {
       return
     }
     this.#waiting--
-    if (queue.length > 1) this.#turns.push(queue)
-    queue.shift()!()
+    if (queue.waiters.length > 1) this.#turns.push(queue)
+    else this.#queues.delete(queue.owner)
+    queue.waiters.shift()!()
   }
 
-  async #run<T>(task: () => Promise<T>, queue: Queue): Promise<T> {
-    if (this.#available > 0) this.#available--
-    else await this.#wait(queue)
-    try {
-      return await task()
-    } finally {
-      this.release()
-    }
-  }
-
-  #wait(queue: Queue): Promise<void> {
+  #wait(owner: unknown): Promise<void> {
     this.#waiting++
-    if (queue.length === 0) this.#turns.push(queue)
-    return new Promise(resolve => queue.push(resolve))
+    const queue = this.#queues.get(owner) ?? { owner, waiters: [] }
+    if (queue.waiters.length === 0) {
+      this.#queues.set(owner, queue)
+      this.#turns.push(queue)
+    }
+    return new Promise(resolve => queue.waiters.push(resolve))
   }
 }

@@ -49,7 +49,7 @@ export class StoredIndex {
       return cached.runs
     }
     stats.cacheMisses++
-    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforeExtent))
+    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforeExtent), this)
     cache.set(key, found)
     return found.runs
   }

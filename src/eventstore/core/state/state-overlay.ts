@@ -99,7 +99,7 @@ export class StateOverlay {
 
   /** Returns the items of one bucket, ordered by suffix. Waits if too many other range reads are in progress. */
   range(bucket: Buffer, range: OverlayRange): Promise<OverlayItem[]> {
-    return this.#throttle(bucket, () => this.#slots.run(() => this.#readRange(bucket, range)))
+    return this.#throttle(bucket, () => this.#slots.run(() => this.#readRange(bucket, range), this))
   }
 
   #throttle<T>(bucket: Buffer, read: () => Promise<T>): Promise<T> {

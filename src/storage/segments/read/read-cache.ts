@@ -32,7 +32,7 @@ export class ReadCache {
   readonly files: OpenFileCache
   /**
    * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. The queue is bounded by the number of
-   * readers, because each reader waits for its queued read.
+   * readers, because each reader waits for its queued read. Each context reads through a queue of its own (see `Semaphore.newQueue`).
    */
   readonly limiter: Semaphore
   readonly tails: CacheBudget
@@ -87,11 +87,7 @@ export class ReadCache {
   }
 
   /** Loads and caches a value after a miss. Concurrent callers share one load. Failures are not cached. */
-  load<T extends Cacheable>(
-    key: number,
-    load: () => Promise<T>,
-    limiter: Limiter = this.limiter
-  ): Promise<T> {
+  load<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter): Promise<T> {
     this.#misses++
     return this.#load(key, () => limiter.run(load), false)
   }
@@ -101,7 +97,7 @@ export class ReadCache {
     return this.limiter.available > this.limiter.permits / 2 && this.#aheadBytes < this.bytesMax / 4
   }
 
-  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter = this.limiter): void {
+  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter): void {
     this.#readsAhead++
     // A reader that needs this block will load it again and get the error.
     this.#load(key, () => limiter.run(load), true).catch(() => {})

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { reasonOf } from '../../../../kernel/index.js'
+import { type Limiter, reasonOf } from '../../../../kernel/index.js'
 import {
   type EventSegments,
   type SegmentDirectory,
@@ -29,6 +29,7 @@ interface TableName extends SSTableRange {
 /** Manages a context's SSTable files. They are derived from the event files, so they may be deleted while the node is stopped. */
 export class SSTableFiles {
   readonly #directory: string
+  readonly #diskReads: Limiter
 
   constructor(
     private readonly options: ContextOptions,
@@ -36,6 +37,7 @@ export class SSTableFiles {
     version: number
   ) {
     this.#directory = versionPath(options.directory, version)
+    this.#diskReads = options.cache.limiter.newQueue()
   }
 
   /**
@@ -121,7 +123,7 @@ export class SSTableFiles {
     const { fs, cache } = this.options
     const file = await fs.open(join(this.#directory, table.name), 'read')
     try {
-      return await SSTable.open({ ...table, file, seed, cache, isFresh })
+      return await SSTable.open({ ...table, file, seed, cache, diskReads: this.#diskReads, isFresh })
     } catch (error) {
       await file.close()
       throw error

@@ -1,4 +1,4 @@
-import { InFlightTracker, reasonOf } from '../../../../kernel/index.js'
+import { InFlightTracker, type Limiter, reasonOf } from '../../../../kernel/index.js'
 import { type BeforeReadHook, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
 import { WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
@@ -25,6 +25,8 @@ export interface SSTableOptions extends SSTableRange {
   /** Each block's checksum is seeded with this value plus the block number. */
   readonly seed: number
   readonly cache: ReadCache
+  /** The context's queue for reads from disk. */
+  readonly diskReads: Limiter
   /**
    * Whether this process wrote the table. If so, the table is probably in the page cache, where a blocking read costs a tenth as much as a
    * read through the thread pool.
@@ -106,9 +108,9 @@ export class SSTable implements PostingSource, SSTableRange {
 
   /** Yields all leaf blocks in order, bypassing the cache. */
   async *leaves(): AsyncGenerator<SSTableBlock, undefined> {
-    const { blocks, cache } = this.options
+    const { blocks, diskReads } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_READ) {
-      const read = await cache.limiter.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
+      const read = await diskReads.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
       yield* read.filter(block => block.height === 0)
     }
   }
@@ -138,9 +140,9 @@ export class SSTable implements PostingSource, SSTableRange {
   }
 
   #cached(number: number): SSTableBlock | Promise<SSTableBlock> {
-    const { cache } = this.options
+    const { cache, diskReads } = this.options
     const key = cacheKey(this.#cacheId, number)
-    return cache.get<SSTableBlock>(key) ?? cache.load(key, () => this.#readBlock(number))
+    return cache.get<SSTableBlock>(key) ?? cache.load(key, () => this.#readBlock(number), diskReads)
   }
 
   #readNow(number: number): SSTableBlock {
