@@ -17,7 +17,7 @@ export class Semaphore implements Limiter {
   #available: number
   #waiting = 0
   readonly #queues = new Map<unknown, Queue>()
-  /** The same queues, in the order of their next turn. */
+  /** The values of `#queues` in round-robin order. The first gets the next free permit. */
   readonly #turns: Queue[] = []
 
   /** `permits` is at least 1, and may be `Infinity`. */
@@ -49,7 +49,7 @@ export class Semaphore implements Limiter {
     }
   }
 
-  /** Returns a limiter that runs its tasks on behalf of a new owner. */
+  /** Returns a limiter that shares these permits but has its own wait queue, so that its backlog does not delay other callers. */
   newQueue(): Limiter {
     const limiter: Limiter = { run: task => this.run(task, limiter) }
     return limiter
