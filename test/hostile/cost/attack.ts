@@ -19,6 +19,10 @@ export interface Attack {
   readonly name: string
   /** A `request` is a single one, and is `cheap` if it is small. A `flood` consists of many. */
   readonly kind: 'cheap' | 'request' | 'flood'
+  /** An outcome that is a finding, and what it proves. */
+  readonly forbidden?: { readonly outcome: string; readonly meaning: string }
+  /** Makes one call of a flood, and waits for its outcome. The default is a flood of the smallest size. */
+  launchOne?(): Promise<Launched>
   /** Resolves once everything has been sent, or the node accepts no more. The connections stay open. Only a flood uses `size`. */
   launch(size: FloodSize): Promise<Launched>
 }

@@ -1,6 +1,14 @@
 import type { Random } from '../support/random.js'
 import { pause } from '../support/server-monitor.js'
-import { type Attack, type FloodSize, floodSizeFor, MIB, type Target, waitAtMost } from './attack.js'
+import {
+  type Attack,
+  type FloodSize,
+  floodSizeFor,
+  type Launched,
+  MIB,
+  type Target,
+  waitAtMost
+} from './attack.js'
 import { Fixture, type FixtureOptions } from './fixture.js'
 import { grpcTargets } from './grpc-targets.js'
 import { httpTargets } from './http-targets.js'
@@ -32,7 +40,13 @@ const FLOOD_STALL_MS_MAX = 1000
 /** A stall is a finding only if it occurs every time. Compilation, garbage collection and a busy neighboring core cause some too. */
 const STALL_ATTEMPTS = 5
 /** A flood is first sent at the size for this memory limit. It is sent at full size only if the trial reaches one of the thresholds. */
-const TRIAL = { memoryBytesMax: 32 * MIB, liveBytes: 16 * MIB, unchargedBytes: 8 * MIB, stallMs: 400 }
+const TRIAL = {
+  memoryBytesMax: 32 * MIB,
+  liveBytes: 16 * MIB,
+  chargedBytes: 64 * MIB,
+  unchargedBytes: 8 * MIB,
+  stallMs: 400
+}
 const SMALLEST_FLOOD: FloodSize = { calls: 1, bytes: MIB, durationMs: 500 }
 /** The resident memory that the process may have beyond `myelin.admission.memory-max`. With the default, the total is 1 GB. */
 const OVERHEAD_BYTES_MAX = 512 * MIB
@@ -51,6 +65,8 @@ const TOO_LARGE = ['too large', 'AXONIQ-2001', 'AXONIQ-2002']
 const DUPLICATE_ERRORS: Readonly<Record<string, string>> = {
   'admin.ApplicationAdminService/DeleteApplication': 'AXONIQ-1300',
   'admin.ContextAdminService/DeleteContext': 'AXONIQ-1302',
+  'event.EventStore/AppendEvent': 'AXONIQ-2000',
+  'event.EventStore/AppendEvent on DCB': 'AXONIQ-2000',
   'event.EventTransformationService/StartTransformation': 'AXONIQ-0001',
   'query.QueryService/Subscription': 'AXONIQ-5007',
   'streams.PersistentStreamService/OpenStream': 'AXONIQ-2311'
@@ -168,7 +184,9 @@ class Fuzzer {
     const stallMsMax = isFlood ? FLOOD_STALL_MS_MAX : REQUEST_STALL_MS_MAX
     // A padded request may be invalid in a way that no other attack is.
     if (isFlood)
-      for (const outcome of (await this.#measureRequest(attack, SMALLEST_FLOOD)).outcomes)
+      for (const outcome of (
+        await this.#measureRequest(attack.launchOne?.() ?? attack.launch(SMALLEST_FLOOD))
+      ).outcomes)
         expected.add(outcome)
     let stallMs = Number.POSITIVE_INFINITY
     for (
@@ -176,7 +194,9 @@ class Fuzzer {
       attempt < STALL_ATTEMPTS && stallMs > stallMsMax && damage.length === 0;
       attempt++
     ) {
-      const cost = isFlood ? await this.#measureFlood(attack, size) : await this.#measureRequest(attack, size)
+      const cost = isFlood
+        ? await this.#measureFlood(attack, size)
+        : await this.#measureRequest(attack.launch(size))
       const { outcomes, peakResidentBytes, summary } = cost
       stallMs = cost.stallMs
       this.options.log?.(
@@ -192,6 +212,8 @@ class Fuzzer {
         outcomes.some(outcome => DENIALS.includes(outcome))
       )
         problems.push(`the role ${target.attacker} was denied, so the attacks would test nothing`)
+      if (attack.forbidden && outcomes.includes(attack.forbidden.outcome))
+        problems.push(attack.forbidden.meaning)
       if (!isFlood) for (const outcome of outcomes) expected.add(outcome)
       const unexpected = outcomes.filter(outcome => !TOO_LARGE.includes(outcome) && !expected.has(outcome))
       if (unexpected.length > 0) problems.push(`calls were refused with ${unexpected.join(', ')}`)
@@ -200,8 +222,8 @@ class Fuzzer {
       problems.push(`the main thread was held for ${Math.round(stallMs)} ms of CPU time`)
   }
 
-  async #measureRequest(attack: Attack, size: FloodSize) {
-    const launched = await attack.launch(size)
+  async #measureRequest(launching: Promise<Launched>) {
+    const launched = await launching
     const reading = await this.fixture.probe('idle')
     const outcomes = [...launched.outcomes]
     launched.close()
@@ -226,7 +248,10 @@ class Fuzzer {
         damage.push(
           `${when} the flood, the node held ${megabytes(liveBytes)}, but had charged only ${megabytes(chargedBytes)}`
         )
-      this.#wasExpensive ||= liveBytes >= TRIAL.liveBytes || liveBytes - chargedBytes >= TRIAL.unchargedBytes
+      this.#wasExpensive ||=
+        liveBytes >= TRIAL.liveBytes ||
+        chargedBytes >= TRIAL.chargedBytes ||
+        liveBytes - chargedBytes >= TRIAL.unchargedBytes
     }
     const describe = ({ liveBytes, chargedBytes }: typeof during) =>
       `live ${megabytes(liveBytes)}, charged ${megabytes(chargedBytes)}`

@@ -1,8 +1,17 @@
 import { setImmediate } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import type { DescField, DescMethod } from '@bufbuild/protobuf'
+import { requestBytesMaxOf } from '../../../plugins/grpc/request-size.js'
 import { GRPC_CASES } from '../../compat/least-role/grpc-cases.js'
-import { frame, frameTypes, grpcHeaders, grpcMessage, RawConnection } from '../support/raw-connection.js'
+import {
+  endStream,
+  frame,
+  frameBytesMax,
+  frameTypes,
+  grpcHeaders,
+  grpcMessage,
+  RawConnection
+} from '../support/raw-connection.js'
 import type { ServedRpc } from '../support/reflection.js'
 import {
   type Attack,
@@ -15,7 +24,15 @@ import {
 } from './attack.js'
 import { CLASSIC_CONTEXT, DCB_CONTEXT, type Fixture, PACKAGE, tokenOf } from './fixture.js'
 import { largeTransactions } from './large-transactions.js'
-import { messageVariants, nameOf, padded, textPaths, withText } from './protobuf-variants.js'
+import {
+  denseVariants,
+  excessFieldVariants,
+  messageVariants,
+  nameOf,
+  padded,
+  textPaths,
+  withText
+} from './protobuf-variants.js'
 
 const PROCESSOR = `{"processorName":"view","tokenStoreIdentifier":"store","contextName":"${CLASSIC_CONTEXT}"}`
 /** Examples that can be repeated, or that cost more than those of the least-role test. */
@@ -87,17 +104,41 @@ class GrpcTarget implements Target {
         launch: () => this.#call([...this.#openingFor(field), build()])
       })
     )
-    const transactions = largeTransactions(name).map(
-      ({ name, build }): Attack => ({
+    this.attacks = [
+      ...requests,
+      ...this.#excessFields(),
+      ...this.#transactions(),
+      ...this.#callFloods(),
+      ...this.#sparseFloods(),
+      ...this.#messageFloods()
+    ]
+  }
+
+  /** Unlike a measured stall, the outcome of these attacks does not depend on the speed of the machine. */
+  *#excessFields(): Generator<Attack> {
+    const hasSmallRequests = requestBytesMaxOf(this.rpc) !== undefined || this.name.startsWith('grpc.health.')
+    if (hasSmallRequests) return
+    for (const { name, field, build } of excessFieldVariants(this.#method.input, this.request))
+      yield {
         name,
-        kind: 'request',
-        launch: () => {
-          const { context, messages } = build()
-          return this.#call(messages, context)
+        kind: 'cheap',
+        forbidden: { outcome: 'malformed', meaning: 'the request was read before it was validated' },
+        launch: () => this.#call([...this.#openingFor(field), build()])
+      }
+  }
+
+  *#transactions(): Generator<Attack> {
+    for (const { name, build } of largeTransactions(this.name)) {
+      yield { name, kind: 'request', launch: () => this.#call(build()) }
+      yield {
+        name: `unread calls with the ${name}`,
+        kind: 'flood',
+        launch: size => {
+          const body = Buffer.concat(build().map(grpcMessage))
+          return this.#floodCalls(size, size.bytes / body.length, () => body)
         }
-      })
-    )
-    this.attacks = [...requests, ...transactions, ...this.#callFloods(), ...this.#messageFloods()]
+      }
+    }
   }
 
   /** The example opens a stream, so it must precede a message of any other kind. */
@@ -120,13 +161,62 @@ class GrpcTarget implements Target {
       compressed ??= grpcMessage(gzipSync(padded(this.request, 3 * MIB))).fill(1, 0, 1)
       return compressed
     })
+    for (const { name, field, build } of denseVariants(this.#method.input, this.request)) {
+      if (this.#openingFor(field).length > 0) continue
+      yield {
+        name: `unread calls with ${name}`,
+        kind: 'flood',
+        launchOne: () => this.#call([build()]),
+        launch: size => this.#floodCalls(size, size.calls / 4, grpcMessage, { request: build() })
+      }
+    }
     if (this.#method.methodKind === 'unary' || this.#method.methodKind === 'client_streaming') return
     // A response that has been sent is no longer charged, so the stream must not hold it while it waits to read the next one.
     yield {
       name: 'partly read calls',
       kind: 'flood',
-      launch: size => this.#floodCalls(size, large(size), grpcMessage, PARTIAL_WINDOW_BYTES)
+      launch: size => this.#floodCalls(size, large(size), grpcMessage, { windowBytes: PARTIAL_WINDOW_BYTES })
     }
+  }
+
+  /** Surrounds each frame with filler. A node that retains a view of the frame then retains a whole read buffer. */
+  *#sparseFloods(): Generator<Attack> {
+    const flood = (name: string, encode: (request: Buffer) => Buffer, flags: number): Attack => ({
+      name,
+      kind: 'flood',
+      launch: async size => {
+        const client = await this.#connect(FLOOD_CONNECTIONS, 0)
+        const create = this.#withDistinctIds(this.request)
+        await this.#repeat(size, FLOOD_CONNECTIONS, size.calls / 2, (connection, index) =>
+          client.connections[connection]!.writeSparse(
+            client.open(connection).id,
+            encode(create(index)),
+            flags
+          )
+        )
+        return client
+      }
+    })
+    yield flood(
+      'unread sparse calls',
+      grpcMessage,
+      this.#method.methodKind === 'bidi_streaming' ? 0 : endStream
+    )
+    // Only the transport sees an incomplete message, so there is no need to attack every method.
+    if (this.#method.methodKind === 'client_streaming')
+      yield flood(
+        'incomplete sparse calls',
+        request => grpcMessage(padded(request, frameBytesMax)).subarray(0, frameBytesMax),
+        0
+      )
+  }
+
+  /** Returns a function that creates the request of the call with a given number. */
+  #withDistinctIds(request: Buffer): (index: number) => Buffer {
+    const ids = textPaths(this.#method.input).filter(
+      path => ID_FIELD.test(path.at(-1)!.name) && this.#openingFor(path[0]).length === 0
+    )
+    return numbered(ids.reduce((message, path) => withText(message, path, '########'), request))
   }
 
   /** Floods one stream with each kind of message, with distinct values in all text fields. */
@@ -169,8 +259,8 @@ class GrpcTarget implements Target {
     }
   }
 
-  async #call(messages: readonly Buffer[], context?: string): Promise<Launched> {
-    const client = await this.#connect(1, WINDOW_BYTES_MAX, context)
+  async #call(messages: readonly Buffer[]): Promise<Launched> {
+    const client = await this.#connect(1, WINDOW_BYTES_MAX)
     const { methodKind } = this.#method
     const { sent, ended } = client.call(
       0,
@@ -187,14 +277,11 @@ class GrpcTarget implements Target {
     size: FloodSize,
     count: number,
     encode: (request: Buffer) => Buffer,
-    windowBytes = 0
+    { request = this.request, windowBytes = 0 } = {}
   ): Promise<Launched> {
     const client = await this.#connect(FLOOD_CONNECTIONS, windowBytes)
-    const { input, methodKind } = this.#method
-    const ids = textPaths(input).filter(
-      path => ID_FIELD.test(path.at(-1)!.name) && this.#openingFor(path[0]).length === 0
-    )
-    const create = numbered(ids.reduce((message, path) => withText(message, path, '########'), this.request))
+    const { methodKind } = this.#method
+    const create = this.#withDistinctIds(request)
     await this.#repeat(size, FLOOD_CONNECTIONS, count, (connection, index) => {
       return client.call(connection, encode(create(index)), methodKind !== 'bidi_streaming').sent
     })
@@ -234,12 +321,12 @@ class GrpcTarget implements Target {
     next = count
   }
 
-  async #connect(connections: number, windowBytes: number, context = this.context): Promise<Client> {
+  async #connect(connections: number, windowBytes: number): Promise<Client> {
     const client = new Client(this.fixture.server.grpcPort, connections, windowBytes, this.rpc.path, {
       ...grpcHeaders,
       'grpc-encoding': 'gzip',
       'axoniq-access-token': tokenOf(this.attacker),
-      'axoniq-context': context
+      'axoniq-context': this.context
     })
     await Promise.all(client.connections.map(({ ready }) => ready))
     return client
@@ -277,14 +364,19 @@ class Client implements Launched {
       connection.send(frame(frameTypes.windowUpdate, 0, 0, increment))
   }
 
-  call(index: number, bytes: Buffer, halfCloses: boolean) {
-    const connection = this.connections[index]!
+  open(index: number) {
     let id = 0
     const ended = new Promise(resolve => {
-      id = connection.call(this.path, this.headers, trailers =>
+      id = this.connections[index]!.call(this.path, this.headers, trailers =>
         resolve(this.outcomes.add(outcomeOf(trailers)))
       )
     })
+    return { id, ended }
+  }
+
+  call(index: number, bytes: Buffer, halfCloses: boolean) {
+    const connection = this.connections[index]!
+    const { id, ended } = this.open(index)
     const sent = connection.writeAll(id, bytes).then(() => (halfCloses ? connection.end(id) : undefined))
     return { id, sent, ended }
   }
@@ -301,5 +393,6 @@ function outcomeOf(trailers: Buffer | undefined): string {
   const status = /grpc-status.(\d+)/s.exec(text)?.[1] ?? '0'
   // A message above its method's size limit gets the same status as an overload, but no error code.
   if (status === '8' && /message (size of \d+ bytes )?exceeds/.test(text)) return 'too large'
+  if (/malformed/i.test(text)) return 'malformed'
   return status === '0' ? 'OK' : (/axoniq-errorcode.(AXONIQ-\d+)/s.exec(text)?.[1] ?? `gRPC ${status}`)
 }

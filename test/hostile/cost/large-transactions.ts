@@ -1,16 +1,12 @@
 import { encodeInt64Fields, wrapMessage } from '../../../src/wire/index.js'
+import { EXTRA_FIELDS_MAX } from '../../../src/wire/scan/validation.js'
 import type { Variant } from './attack.js'
-import { CLASSIC_CONTEXT, DCB_CONTEXT } from './fixture.js'
-
-/** The messages of one call, and the context that they are sent to. */
-interface Call {
-  readonly context: string
-  readonly messages: readonly Buffer[]
-}
 
 const EVENTS_MAX = 32_767
 /** A tag's key or value of this length is hashed. */
 const HASHED_LENGTH = 201
+/** As many unknown fields as one event may have. */
+const UNKNOWN_FIELDS = Buffer.alloc(2 * EXTRA_FIELDS_MAX, Buffer.from([15 << 3, 0]))
 
 let lastId = 0
 const newId = (length = 8) => (lastId++).toString(36).padEnd(length, '-')
@@ -43,20 +39,20 @@ const TAGGED: Readonly<Record<string, () => Buffer[]>> = {
   'most tags': () => [Buffer.concat(list(200, () => taggedEvent(1000)))],
   'most hashed tags': () => list(38, () => taggedEvent(1000, HASHED_LENGTH)),
   'most metadata entries in total': () => Array<Buffer>(105).fill(field(2, field(1, metadata(6, 'v')))),
+  'most unknown fields in total': () => [
+    Buffer.concat(list(20_000, () => field(2, field(1), UNKNOWN_FIELDS)))
+  ],
   'most hashed criteria': () => [field(1, criteria(HASHED_LENGTH)), taggedEvent(1)]
 }
 
-/** Returns the calls of a method that reach the limits of a whole transaction or query. A change to a single field does not reach those. */
-export function largeTransactions(method: string): Variant<Call>[] {
-  const variants = (context: string, builders: Readonly<Record<string, () => Buffer[]>>) =>
-    Object.entries(builders).map(([name, build]) => ({
-      name: `${name} in ${context}`,
-      build: () => ({ context, messages: build() })
-    }))
-  if (method === 'event.EventStore/AppendEvent')
-    return [...variants(CLASSIC_CONTEXT, CLASSIC), ...variants(DCB_CONTEXT, CLASSIC)]
-  if (method === 'event.dcb.DcbEventStore/Append') return variants(DCB_CONTEXT, TAGGED)
-  if (method === 'event.dcb.DcbEventStore/Source')
-    return variants(DCB_CONTEXT, { 'most hashed criteria': () => [criteria(HASHED_LENGTH)] })
-  return []
+const BUILDERS: Readonly<Record<string, typeof CLASSIC>> = {
+  'event.EventStore/AppendEvent': CLASSIC,
+  'event.EventStore/AppendEvent on DCB': CLASSIC,
+  'event.dcb.DcbEventStore/Append': TAGGED,
+  'event.dcb.DcbEventStore/Source': { 'most hashed criteria': () => [criteria(HASHED_LENGTH)] }
+}
+
+/** Returns the messages of calls that reach the limits of a whole transaction or query. A change to a single field does not reach those. */
+export function largeTransactions(target: string): Variant<Buffer[]>[] {
+  return Object.entries(BUILDERS[target] ?? {}).map(([name, build]) => ({ name, build }))
 }

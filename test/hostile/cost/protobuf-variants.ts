@@ -1,5 +1,6 @@
 import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf'
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
+import { EXTRA_FIELDS_MAX } from '../../../src/wire/scan/validation.js'
 import { MIB, type Variant } from './attack.js'
 
 /** Leaves room for the rest of the message, and for the envelope that the node adds. */
@@ -21,14 +22,9 @@ export interface MessageVariant extends Variant<Buffer> {
 
 /** Derives the expensive forms of a request: for each field at any depth, its largest value and the most repetitions. */
 export function* messageVariants(type: DescMessage, example: Buffer): Generator<MessageVariant> {
-  for (const parent of [[], ...fieldPaths(type).filter(path => isNested(path.at(-1)!))]) {
-    const variant = (name: string, fields: () => Buffer): MessageVariant => ({
-      name: `${name} in ${nameOf(parent) || 'the request'}`,
-      field: parent[0],
-      build: () => editMessage(example, parent, message => Buffer.concat([message, fields()]))
-    })
-    yield variant('unknown fields', () => repeat(varintField(UNKNOWN_FIELD, 0n)))
-    yield variant('nested groups', () =>
+  for (const path of messagePaths(type)) {
+    yield withFields(example, path, 'unknown fields', () => repeat(varintField(UNKNOWN_FIELD, 0n)))
+    yield withFields(example, path, 'nested groups', () =>
       Buffer.concat(
         [WireType.StartGroup, WireType.EndGroup].map(wire =>
           Buffer.alloc(FILL_BYTES / 2, (UNKNOWN_FIELD << 3) | wire)
@@ -49,7 +45,7 @@ export function* messageVariants(type: DescMessage, example: Buffer): Generator<
 function* fieldVariants(field: DescField): Generator<Variant<Buffer>> {
   const { number } = field
   yield { name: 'repeated', build: () => repeat(emptyField(field)) }
-  if (field.fieldKind === 'list' || field.fieldKind === 'map') {
+  if (isRepeated(field)) {
     yield { name: 'distinct', build: () => distinctEntries(field, Number.POSITIVE_INFINITY, 0) }
     yield { name: 'some', build: () => distinctEntries(field, ADMINISTRATIVE_ENTRIES, 0) }
     yield { name: 'many', build: () => distinctEntries(field, ACCEPTED_ENTRIES, 0) }
@@ -64,6 +60,33 @@ function* fieldVariants(field: DescField): Generator<Variant<Buffer>> {
   } else if (wireTypeOf(field) === WireType.Varint && field.scalar !== ScalarType.BOOL)
     for (const value of [-1n, 2n ** 31n - 1n, 2n ** 53n - 1n])
       yield { name: `${value} as`, isCheap: true, build: () => varintField(number, value) }
+}
+
+/** For each list and map, yields a valid request with thousands of short entries. These take far more memory once they are decoded. */
+export function* denseVariants(type: DescMessage, example: Buffer): Generator<MessageVariant> {
+  for (const path of fieldPaths(type).filter(path => isRepeated(path.at(-1)!)))
+    yield {
+      name: `dense ${nameOf(path)}`,
+      field: path[0],
+      build: () => replace(example, path, distinctEntries(path.at(-1)!, ADMINISTRATIVE_ENTRIES, 0))
+    }
+}
+
+/**
+ * For the request and each message in it, yields a request with one unknown field too many there, followed by a truncated field. A method
+ * that reports the truncation has read past the limit on unknown fields, so it would also read two million of them.
+ */
+export function* excessFieldVariants(type: DescMessage, example: Buffer): Generator<MessageVariant> {
+  const fields = repeat(varintField(UNKNOWN_FIELD, 0n), EXTRA_FIELDS_MAX + 2).subarray(0, -1)
+  for (const path of messagePaths(type)) yield withFields(example, path, 'excess fields', () => fields)
+}
+
+function withFields(example: Buffer, path: FieldPath, name: string, fields: () => Buffer): MessageVariant {
+  return {
+    name: `${name} in ${nameOf(path) || 'the request'}`,
+    field: path[0],
+    build: () => editMessage(example, path, message => Buffer.concat([message, fields()]))
+  }
 }
 
 /** Adds an unknown field. A node that retains any slice of the message then retains all of it. */
@@ -84,6 +107,11 @@ export function nameOf(path: FieldPath): string {
   return path.map(({ name }) => name).join('.')
 }
 
+/** Returns the empty path, which denotes the request itself, and the paths of all embedded messages. */
+function messagePaths(type: DescMessage): FieldPath[] {
+  return [[], ...fieldPaths(type).filter(path => isNested(path.at(-1)!))]
+}
+
 function fieldPaths(type: DescMessage, parent: FieldPath = []): FieldPath[] {
   return type.fields.flatMap(field => {
     const path = [...parent, field]
@@ -91,6 +119,7 @@ function fieldPaths(type: DescMessage, parent: FieldPath = []): FieldPath[] {
   })
 }
 
+const isRepeated = ({ fieldKind }: DescField) => fieldKind === 'list' || fieldKind === 'map'
 const isNested = (field: DescField) => field.fieldKind !== 'map' && field.message !== undefined
 const isText = ({ fieldKind, scalar }: DescField) =>
   fieldKind !== 'map' && (scalar === ScalarType.STRING || scalar === ScalarType.BYTES)

@@ -20,7 +20,9 @@ const ack = 0x1
 /** RFC 9113 6.5.2, SETTINGS_INITIAL_WINDOW_SIZE. */
 const initialWindowSize = 4
 const headBytes = 9
-const frameBytesMax = 16_384
+export const frameBytesMax = 16_384
+/** Frames of an unknown type. Together with one more frame, they fill the server's read buffer. */
+const filler = Array<Buffer>(3).fill(frame(0xf0, 0, 0, Buffer.alloc(frameBytesMax - 12)))
 
 export interface RawConnectionOptions {
   /** Flow-control window of each stream for data from the server. The HTTP/2 default is 65,535. */
@@ -82,6 +84,19 @@ export class RawConnection {
     this.#windowBytes -= length
     for (let at = 0; at < length; at += frameBytesMax)
       this.send(frame(frameTypes.data, 0, id, bytes.subarray(at, Math.min(at + frameBytesMax, length))))
+  }
+
+  /** Sends one frame of data, followed by 48 KiB in frames that the server must ignore (RFC 9113 5.5). Waits until they are written. */
+  async writeSparse(id: number, bytes: Buffer, flags = 0): Promise<void> {
+    const allowedBytes = () =>
+      Math.min(this.#windowBytes, this.#streamWindowBytes + (this.#extraBytes.get(id) ?? 0))
+    while (this.#open.has(id) && allowedBytes() < bytes.length)
+      await new Promise(resolve => setTimeout(resolve, 2))
+    if (!this.#open.has(id)) return
+    this.#windowBytes -= bytes.length
+    this.#extraBytes.set(id, (this.#extraBytes.get(id) ?? 0) - bytes.length)
+    const frames = [frame(frameTypes.data, flags, id, bytes), ...filler]
+    await new Promise(resolve => this.#socket.write(Buffer.concat(frames), resolve))
   }
 
   /** Sends all bytes as fast as the server accepts them, until the stream or the connection ends. */
