@@ -204,13 +204,24 @@ t.test('large tags are copied into the log at most once per event', async t => {
 })
 
 t.test('small entries that rewrite large values wait for a checkpoint', async t => {
-  const { store } = await Member.open(dcbDisk(undefined, LARGE_STORE))
-  const snapshots = store.feature(keyedSnapshotFeature)
-  const key = Buffer.of(1)
-  await snapshots.add(key, { sequence: 5n, snapshot: field(3, Buffer.alloc(4 * MiB)) }, true)
-  for (let i = 0; i < 24; i++) await snapshots.delete(key, 1n)
-  t.ok(store.state.overlay.writtenBytes > 1.5 * UNCHECKPOINTED_BYTES_MAX)
-  t.ok(store.state.overlay.bytes < UNCHECKPOINTED_BYTES_MAX)
+  const member = await Member.open(dcbDisk(undefined, LARGE_STORE))
+  const { overlay } = member.store.state
+  const snapshots = member.store.feature(keyedSnapshotFeature)
+  const keys = Array.from({ length: 24 }, (_, i) => Buffer.of(i))
+  for (const key of keys)
+    await snapshots.add(key, { sequence: 5n, snapshot: field(3, Buffer.alloc(2 * MiB)) }, true)
+  // The first call may join a checkpoint that is in progress.
+  for (let i = 0; i < 2; i++) await member.checkpoint()
+  const { writtenBytes, flushedBytes } = overlay
+  for (const _ of keys) await snapshots.delete(keys[0]!, 1n)
+  t.ok(overlay.writtenBytes - writtenBytes > 2 * UNCHECKPOINTED_BYTES_MAX)
+  t.equal(
+    overlay.flushedBytes,
+    flushedBytes,
+    'rewriting one key takes no more memory, and needs no checkpoint'
+  )
+  for (const key of keys) await snapshots.delete(key, 1n)
+  t.ok(overlay.unfrozenBytes <= 1.5 * UNCHECKPOINTED_BYTES_MAX, `${overlay.unfrozenBytes} bytes`)
 })
 
 t.test('the error texts of a stream have a total size limit, and no error is lost', async t => {

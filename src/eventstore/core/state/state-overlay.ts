@@ -179,6 +179,7 @@ export class StateOverlay {
       layer.buckets.set(bucketKey, items)
     }
     const suffixKey = suffix.toString('latin1')
+    layer.bytes -= items.get(suffixKey)?.length ?? 0
     items.set(suffixKey, value)
     const change = `${value === null ? '-' : '+'}${bucketKey[0]}${bucketKey.slice(BUCKET_BYTES)}${suffixKey}`
     this.changesDigest = (this.changesDigest + crc32(change)) | 0

@@ -73,15 +73,17 @@ export class ScheduleApi {
     return undefined
   }
 
-  async #put(kind: number, schedule: Omit<ScheduleBody, 'token'>): Promise<string> {
+  /** Not `async`, because a suspended function would keep its copy of the event until the entry is applied. */
+  #put(kind: number, schedule: Omit<ScheduleBody, 'token'>): Promise<string> {
     const token = this.store.options.randomId()
     const replaces = schedule.replaces.length > TOKEN_CHARACTERS_MAX ? '' : schedule.replaces
-    if ((await this.#propose(kind, ...encodeScheduleBody({ ...schedule, token, replaces }))) !== false)
-      return token
-    throw new ServerError(
-      'AXONIQ-2610',
-      `No scheduled event is pending for the token "${replaces}": it was published, cancelled or rescheduled. Schedule the event again`
-    )
+    return this.#propose(kind, ...encodeScheduleBody({ ...schedule, token, replaces })).then(isStored => {
+      if (isStored !== false) return token
+      throw new ServerError(
+        'AXONIQ-2610',
+        `No scheduled event is pending for the token "${replaces}": it was published, cancelled or rescheduled. Schedule the event again`
+      )
+    })
   }
 
   #propose(kind: number, ...body: Buffer[]): Promise<unknown> {
