@@ -14,10 +14,10 @@ import {
   TrackingToken
 } from '../../src/wire/generated/event.js'
 import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import { encodeMessage, requestDecoder, requestsLeaderRead } from '../../src/wire/index.js'
+import { encodeMessage, requestDecoder } from '../../src/wire/index.js'
 import { aggregateSnapshots } from './aggregate-snapshots.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
-import { ListEventsCall } from './list-events.js'
+import { decodeGetEventsRequest, ListEventsCall } from './list-events.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from './methods.js'
 import type { EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
@@ -69,7 +69,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'bidiStream',
       isEndless: true,
       place: 'store',
-      placeOf: first => (requestsLeaderRead(first) ? 'leader' : 'store'),
+      placeOf: first => (decodeGetEventsRequest(first).forceReadFromLeader ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call))
     },
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {

@@ -1,6 +1,5 @@
 import type { Clock, Loan } from '../../src/kernel/index.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { retainableSlice } from '../../src/wire/http2/index.js'
 import { admit, ServerError } from '../../src/wire/index.js'
 
 export interface FlowControlOptions {
@@ -47,7 +46,7 @@ export class FlowControlledStream implements StreamListener {
   ) {}
 
   onMessage(request: Buffer): void {
-    this.#send(retainableSlice(request)).then(
+    this.#send(request).then(
       () => this.call.end(),
       (error: unknown) => this.call.fail(error)
     )

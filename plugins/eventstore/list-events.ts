@@ -4,7 +4,7 @@ import { type StreamCall, type StreamListener, streamClosedError } from '../../s
 import { requestDecoder } from '../../src/wire/index.js'
 import { StreamMemory } from './stream-memory.js'
 
-const decodeGetEventsRequest = requestDecoder('event.GetEventsRequest', GetEventsRequest)
+export const decodeGetEventsRequest = requestDecoder('event.GetEventsRequest', GetEventsRequest)
 
 /** Memory overhead of an excluded payload type, beyond its characters. */
 const ENTRY_BYTES = 64

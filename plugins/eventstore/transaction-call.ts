@@ -1,9 +1,6 @@
 import type { Reservation } from '../../src/kernel/index.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { HANDLER_BYTES, type StreamCall, type StreamListener } from '../../src/wire/grpc/index.js'
 import { overloadError, type ServerError } from '../../src/wire/index.js'
-
-/** The minimum memory charged for an event, even an empty one. */
-export const EVENT_MEMORY_BYTES_MIN = 128
 
 /** A commit copies the transaction into a log entry. That cannot be refused, so its memory is reserved from the start. */
 const COPIES = 2
@@ -14,7 +11,8 @@ export interface IncomingTransaction<Result> {
   readonly heldBytes: number
   /** Adds a message. An error, whether returned or thrown, rejects the whole transaction. */
   add(message: Buffer): ServerError | undefined
-  commit(): Promise<Result>
+  /** Commits the transaction. Any memory that it needs beyond a copy of `heldBytes` must be charged to `memory`. */
+  commit(memory: Reservation): Promise<Result>
   encodeResponse(result: Result): Buffer
 }
 
@@ -35,7 +33,8 @@ export class TransactionCall<Result> implements StreamListener {
     const { transaction } = this
     if (transaction === undefined) return
     const refusal =
-      transaction.add(message) ?? this.#reserve(COPIES * transaction.heldBytes - this.#memory.amount)
+      transaction.add(message) ??
+      this.#reserve(HANDLER_BYTES + COPIES * transaction.heldBytes - this.#memory.amount)
     if (refusal === undefined) return
     this.onCancel()
     this.call.fail(refusal)
@@ -45,7 +44,7 @@ export class TransactionCall<Result> implements StreamListener {
     const { transaction } = this
     this.transaction = undefined
     transaction
-      ?.commit()
+      ?.commit(this.#memory)
       .then(
         result => {
           this.call.write(transaction.encodeResponse(result))

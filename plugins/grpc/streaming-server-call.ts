@@ -6,7 +6,7 @@ import {
   streamClosedError
 } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
-import { admit, GrpcStatus } from '../../src/wire/index.js'
+import { admit, GrpcStatus, retainableSlice, SlicePacker } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'
 import { messageCountError, ServerCallBase, type ServerCallOptions } from './server-call-base.js'
 
@@ -14,6 +14,7 @@ import { messageCountError, ServerCallBase, type ServerCallOptions } from './ser
 export class StreamingServerCall extends ServerCallBase implements StreamCall {
   readonly #method: StreamMethod
   #listener: StreamListener | undefined
+  #packer: SlicePacker | undefined
   #received = 0
   #isHalfClosed = false
 
@@ -42,7 +43,7 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     try {
       if (this.#method.kind === 'serverStream' && !this.#method.chargesRequest)
         admit(this.memory, message.length)
-      this.#listener?.onMessage(message)
+      this.#listener?.onMessage(this.#retainable(message))
     } catch (error) {
       this.abort(error)
     }
@@ -99,5 +100,12 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     this.#listener?.onCancel()
     this.#listener = undefined
     return false
+  }
+
+  /** A client stream retains all its messages until it commits. */
+  #retainable(message: Buffer): Buffer {
+    if (this.#method.kind !== 'clientStream') return retainableSlice(message)
+    this.#packer ??= new SlicePacker(this.memory)
+    return this.#packer.pack(message)
   }
 }

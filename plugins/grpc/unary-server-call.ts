@@ -1,6 +1,6 @@
 import type { UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
-import { GrpcStatus, overloadError } from '../../src/wire/index.js'
+import { GrpcStatus, overloadError, retainableSlice } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'
 import { messageCountError, ServerCallBase, type ServerCallOptions } from './server-call-base.js'
 
@@ -95,7 +95,7 @@ export class UnaryServerCall extends ServerCallBase implements UnaryCall {
 
   /** Buffers the request until the half-close arrives. */
   #hold(request: Buffer): void {
-    if (this.memory.tryCharge(request.length)) this.#request = request
+    if (this.memory.tryCharge(request.length)) this.#request = retainableSlice(request)
     else this.fail(overloadError(this.memory, request.length))
   }
 

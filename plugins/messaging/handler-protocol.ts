@@ -1,7 +1,7 @@
 import type { ClientRegistrationRequest, HandlerStream } from '../../src/messaging/index.js'
 import { FlowControl } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type MessageSchema, peekField } from '../../src/wire/index.js'
+import { decodeMessage, type MessageSchema, peekEnvelopeField } from '../../src/wire/index.js'
 import {
   type InstructionFieldNumbers,
   InstructionStream,
@@ -55,7 +55,7 @@ export function serveHandler<S extends HandlerStream>(
     }
   }
   const refuse = (message: Buffer, error: unknown) => {
-    const response = peekField(message, FIELDS.response)
+    const response = peekEnvelopeField(message, FIELDS.response)
     if (response.length > 0) stream.refuseResponse(response, error)
     else protocol.refuseOther?.(stream, message, error)
   }

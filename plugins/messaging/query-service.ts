@@ -1,7 +1,12 @@
 import type { LocalCallerQuery, QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
 import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type InterceptorChains, messageSchema, peekField } from '../../src/wire/index.js'
+import {
+  decodeMessage,
+  type InterceptorChains,
+  messageSchema,
+  peekEnvelopeField
+} from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
 import { RequestIntake } from './request-intake.js'
 
@@ -22,7 +27,7 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
     return true
   },
   refuseOther: (stream, message, error) => {
-    const response = peekField(message, FIELDS.subscriptionQueryResponse)
+    const response = peekEnvelopeField(message, FIELDS.subscriptionQueryResponse)
     if (response.length > 0) stream.refuseSubscriptionResponse(response, error)
   }
 }

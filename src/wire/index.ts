@@ -59,16 +59,16 @@ export { InterceptorRejections } from './intercept/interceptor-rejections.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { createPortCheck } from './port-check.js'
 export { requestDecoder } from './request-decoder.js'
+export { retainableSlice, SlicePacker } from './retainable-slice.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   EventScanner,
-  requestsLeaderRead,
   type ScannedEvent,
   scanEvent,
   scanEventPayloadType
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
-export { FieldReader, peekField, readEmbeddedMessage } from './scan/field-reader.js'
+export { FieldReader, peekEnvelopeField, peekField, readEmbeddedMessage } from './scan/field-reader.js'
 export { LastFields } from './scan/last-fields.js'
 export { MessageOutline } from './scan/message-outline.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
@@ -108,8 +108,9 @@ export {
   ENTRIES_MAX,
   type MessageSchema,
   messageSchema,
+  shallowSchema,
   validateMessage,
-  validateMessageWithList
+  validateMessageWithLists
 } from './scan/validation.js'
 export { writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'

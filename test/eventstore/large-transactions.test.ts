@@ -1,6 +1,8 @@
 import t from 'tap'
 import { aggregateFeature, dcbFeature } from '../../src/eventstore/index.js'
-import { append, dcbDisk, source, untilIndexIdle } from './dcb/dcb-fixture.js'
+import { smallAdmission, testOwner } from '../support/admission.js'
+import { appendRequest } from '../support/dcb-messages.js'
+import { append, commit, dcbDisk, source, untilIndexIdle } from './dcb/dcb-fixture.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, Member, type MemberOptions, streamOf } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
@@ -110,4 +112,32 @@ t.test('replicas agree on a conflict with the large condition of an aggregate ap
   t.equal(history.lastIndex, 4, 'the conflict was found when the entry was applied')
   const follower = await follow(dcbDisk(history, LARGE_FILES))
   t.equal(follower.store.lastToken(), store.lastToken())
+})
+
+t.test('a large message is read in slices, and later messages keep their order and their effect', async t => {
+  const { store } = await Member.open(dcbDisk(new GroupHistory(), LARGE_FILES))
+  const events = list(i => ({ id: `${i}`, name: 'A', tags: [] }))
+  const large = appendRequest(events)
+  const request = store.feature(dcbFeature).appends.begin()
+  request.add(large)
+  t.ok(request.events.length < COUNT / 2, `${request.events.length} events in the first slice`)
+
+  const all = { from: 0, criteria: [] }
+  await commit(store, [large, Buffer.alloc(0), appendRequest([{ id: 'last', name: 'A', tags: [] }], all)])
+  t.equal((await source(store, all)).join(), [...events.map(({ id }) => id), 'last'].join())
+  t.equal(await commit(store, [large, appendRequest([], all)]), 'conflict')
+  const tooManyTags = appendRequest([{ id: 'invalid', name: 'A', tags: list(i => `key=${i}`) }])
+  await t.rejects(commit(store, [large, tooManyTags]), { code: 'AXONIQ-2001', message: /max-tags-per-event/ })
+  t.equal(store.lastToken(), COUNT, 'nothing of a rejected transaction is stored')
+})
+
+t.test('the condition of an aggregate append is charged to its caller', async t => {
+  const { store } = await Member.open(dcbDisk(new GroupHistory(), LARGE_FILES))
+  const appendAll = (events: Buffer[]) =>
+    store
+      .feature(aggregateFeature)
+      .append(events, undefined, smallAdmission(2 * MiB).memory.reserve(testOwner()))
+  await t.rejects(appendAll(list(i => event(`id-${i}`, 0), 1500)), { code: 'AXONIQ-1900' })
+  t.equal(store.lastToken(), -1, 'nothing is stored')
+  t.equal(await appendAll(list(i => event('id', i), 1500)), 1500, 'as many events of one aggregate fit')
 })

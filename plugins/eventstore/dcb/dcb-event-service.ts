@@ -11,12 +11,17 @@ import {
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { encodeInt64Fields, eventWithToken, requestDecoder, wrapMessage } from '../../../src/wire/index.js'
+import {
+  encodeInt64Fields,
+  eventWithToken,
+  LastFields,
+  requestDecoder,
+  wrapMessage
+} from '../../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
-import { readSnapshotRequest } from './dcb-snapshot-service.js'
 import { checkMessageLimits, TaggedTransaction } from './tagged-transaction.js'
 
 const decodeGetSequenceAtRequest = requestDecoder('event.dcb.GetSequenceAtRequest', GetSequenceAtRequest)
@@ -27,6 +32,8 @@ const SERVICE = `${PACKAGE}.DcbEventStore`
 const SourceField = { event: 1, marker: 2 } as const
 const SnapshottedField = { snapshot: 1, event: 2, marker: 3 } as const
 const TAG_FIELD = 1
+/** The protobuf tag of `SnapshottedSourceRequest.snapshot_key`. */
+const SNAPSHOT_KEY_TAG = 10
 const EMPTY = Buffer.alloc(0)
 
 /** Returns the gRPC methods of the DcbEventStore and SnapshottedDcbEventStore services. */
@@ -111,7 +118,7 @@ async function* sourceFromSnapshot(
 ): AsyncGenerator<Buffer[]> {
   const { reads } = store.feature(dcbFeature)
   const { criteria } = reads.decodeSelection(request, 'fromSnapshot')
-  const from = yield* lastSnapshot(store, readSnapshotRequest(request).key)
+  const from = yield* lastSnapshot(store, new LastFields(request).bytes(SNAPSHOT_KEY_TAG))
   // No read barrier is needed here, because the snapshot read above has already passed one.
   const head = store.lastToken() + 1
   for await (const events of reads.source({ from, criteria }, head, call))

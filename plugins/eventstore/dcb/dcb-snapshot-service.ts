@@ -7,19 +7,38 @@ import {
   keyedSnapshotFeature
 } from '../../../src/eventstore/index.js'
 import type { GrpcMethod, ServerCall } from '../../../src/wire/grpc/index.js'
-import { GrpcStatus, LastFields, ServerError } from '../../../src/wire/index.js'
+import {
+  GrpcStatus,
+  LastFields,
+  type MessageSchema,
+  ServerError,
+  shallowSchema,
+  validateMessage
+} from '../../../src/wire/index.js'
 import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
 const EMPTY: Buffer = Buffer.alloc(0)
+/** The snapshot is validated separately, so that it has the same limits as a snapshot from an interceptor. */
+const SCHEMAS = {
+  add: shallowSchema('event.dcb.AddSnapshotRequest'),
+  delete: shallowSchema('event.dcb.DeleteSnapshotsRequest'),
+  list: shallowSchema('event.dcb.ListSnapshotsRequest'),
+  last: shallowSchema('event.dcb.GetLastSnapshotRequest')
+}
 
 /** Returns the gRPC methods of the DcbSnapshotStore service. */
 export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   return [
     leaderMethod(`${SERVICE}/Add`, 'APPEND_SNAPSHOT', async (request, call) => {
-      const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
+      const {
+        key,
+        second: sequence,
+        third: prune,
+        snapshot: received
+      } = readSnapshotRequest(request, SCHEMAS.add)
       const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
       checkDeliverableSize('snapshot', snapshot, options.messageBytesMax - key.length)
       const target = store(call)
@@ -29,7 +48,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       return EMPTY
     }),
     leaderMethod(`${SERVICE}/Delete`, 'APPEND_SNAPSHOT', async (request, call) => {
-      const { key, third: to } = readSnapshotRequest(request)
+      const { key, third: to } = readSnapshotRequest(request, SCHEMAS.delete)
       await store(call).feature(keyedSnapshotFeature).delete(key, to)
       return EMPTY
     }),
@@ -49,14 +68,14 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
 }
 
 async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
-  const { key, second: from, third: to } = readSnapshotRequest(request)
+  const { key, second: from, third: to } = readSnapshotRequest(request, SCHEMAS.list)
   yield* store
     .feature(keyedSnapshotFeature)
     .list(key, from, to, snapshot => [encodeSnapshotResponse(key, snapshot)])
 }
 
 async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
-  const { key } = readSnapshotRequest(request)
+  const { key } = readSnapshotRequest(request, SCHEMAS.last)
   const snapshot = await store.stats.snapshotReads.measure(() =>
     store.feature(keyedSnapshotFeature).last(key)
   )
@@ -71,7 +90,7 @@ const RequestField = { key: 10, second: 16, third: 24, snapshot: 34 } as const
 const ResponseField = { key: 10, sequence: 16, snapshot: 26 } as const
 
 /** Any DcbSnapshotStore request. The meaning of the two numeric fields depends on the RPC. */
-export interface SnapshotRequest {
+interface SnapshotRequest {
   readonly key: Buffer
   /** `sequence` in Add, or `from_sequence` in List. */
   readonly second: bigint
@@ -80,8 +99,9 @@ export interface SnapshotRequest {
   readonly snapshot: Buffer
 }
 
-/** Decodes a snapshot request by hand. The generated codecs would round sequences above 2^53 and drop unknown snapshot fields. */
-export function readSnapshotRequest(message: Buffer): SnapshotRequest {
+/** Validates a request, and decodes it by hand. The generated codecs would round sequences above 2^53 and drop unknown snapshot fields. */
+function readSnapshotRequest(message: Buffer, schema: MessageSchema): SnapshotRequest {
+  validateMessage(message, schema)
   const fields = new LastFields(message)
   return {
     key: fields.bytes(RequestField.key),

@@ -13,8 +13,10 @@ import {
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
 import type { EventServiceOptions } from '../service-options.js'
-import { EVENT_MEMORY_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
+import type { IncomingTransaction } from '../transaction-call.js'
 
+/** The minimum memory charged for an event or a message, even an empty one. */
+const EVENT_MEMORY_BYTES_MIN = 128
 /** An append may have two messages without events: one for the condition and one for the retry marker. */
 const EXTRA_MESSAGES_MAX = 2
 /** Maximum protobuf overhead per event or condition within a message. */
@@ -57,11 +59,13 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
 
   /** Includes both the copied events and the original messages. The messages are retained for a possible retry on a new leader. */
   get heldBytes(): number {
-    const { condition } = this.#request
+    const { condition, unreadBytes } = this.#request
     const messageBytes = Math.max(this.#messageBytes, this.#messages * EVENT_MEMORY_BYTES_MIN)
     return (
       messageBytes +
       this.#eventBytes +
+      // Unread bytes take the most memory if they turn out to be a condition.
+      estimateQueryMemoryBytes({ length: unreadBytes }) +
       (condition === undefined ? 0 : estimateQueryMemoryBytes(condition.bytes))
     )
   }

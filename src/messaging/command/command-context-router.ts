@@ -1,5 +1,5 @@
-import { retainableSlice } from '../../wire/http2/index.js'
 import {
+  retainableSlice,
   type ScannedCommand,
   scanCommand,
   scanRequestMetaData,

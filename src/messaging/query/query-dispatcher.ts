@@ -1,6 +1,5 @@
 import type { Reservation } from '../../kernel/index.js'
-import { retainableSlice } from '../../wire/http2/index.js'
-import { type ScannedQuery, scanRequestMetaData, scanResponse } from '../../wire/index.js'
+import { retainableSlice, type ScannedQuery, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeErrorResponse, limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'

@@ -1,8 +1,8 @@
-import { retainableSlice } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
   GrpcStatus,
   overloadError,
+  retainableSlice,
   ServerError,
   scanRequestMetaData,
   scanSubscriptionQueryResponse

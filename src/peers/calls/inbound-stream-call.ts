@@ -1,5 +1,5 @@
 import type { StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
-import { admit } from '../../wire/index.js'
+import { admit, retainableSlice } from '../../wire/index.js'
 import { InboundCall, type InboundCallHeader, type InboundChannel } from './inbound-call.js'
 
 export class InboundStreamCall extends InboundCall implements StreamCall {
@@ -28,7 +28,7 @@ export class InboundStreamCall extends InboundCall implements StreamCall {
     try {
       if (this.method.kind === 'serverStream' && !this.method.chargesRequest)
         admit(this.memory, message.length)
-      this.#listener?.onMessage(message)
+      this.#listener?.onMessage(retainableSlice(message))
     } catch (error) {
       this.abort(error)
     }

@@ -1,5 +1,5 @@
 import type { UnaryCall, UnaryMethod } from '../../wire/grpc/index.js'
-import { GrpcStatus, ServerError } from '../../wire/index.js'
+import { GrpcStatus, retainableSlice, ServerError } from '../../wire/index.js'
 import { InboundCall, type InboundCallHeader, type InboundChannel } from './inbound-call.js'
 
 export class InboundUnaryCall extends InboundCall implements UnaryCall {
@@ -20,7 +20,7 @@ export class InboundUnaryCall extends InboundCall implements UnaryCall {
   onMessage(message: Buffer): void {
     if (this.#request !== undefined) this.abort(messageCountError('more than one'))
     else {
-      this.#request = message
+      this.#request = retainableSlice(message)
       this.receiver.chargeBufferedBytes(message.length)
     }
   }

@@ -53,8 +53,8 @@ export function unaryMethod(
   }
 }
 
-/** Estimated memory of a running handler. */
-const HANDLER_BYTES = 1024
+/** Estimated memory of a running handler, including the call that it refers to. */
+export const HANDLER_BYTES = 6 * 1024
 /** A handler also holds the request in decoded form, or in a log entry. */
 const REQUEST_COPIES = 2
 

@@ -7,8 +7,7 @@ export { mayBeNodeJsClient } from './grpc/grpc-headers.js'
 export { GrpcStatusError } from './grpc/grpc-status-error.js'
 export {
   MessageDeframer,
-  type MessageSink,
-  retainableSlice
+  type MessageSink
 } from './grpc/message-deframer.js'
 export type { CallListener, TransportCall } from './grpc/transport-call.js'
 export { DEFAULT_LIMITS, type Http2Limits } from './limits.js'

@@ -101,14 +101,3 @@ export function scanEventPayloadType(event: Buffer): EventPayloadType {
   const payload = new LastFields(new LastFields(event).bytes(TAGS.payload))
   return { type: payload.text(PAYLOAD_TAGS.type), revision: payload.text(PAYLOAD_TAGS.revision) }
 }
-
-/** Tag of `GetEventsRequest.force_read_from_leader` (event.proto). */
-const FORCE_READ_FROM_LEADER = 56
-
-/** Returns whether an encoded `GetEventsRequest` asks for its stream to be read from the leader. */
-export function requestsLeaderRead(request: Buffer): boolean {
-  const reader = new FieldReader(request)
-  let isForced = false
-  while (reader.find(FORCE_READ_FROM_LEADER)) isForced = reader.bool()
-  return isForced
-}

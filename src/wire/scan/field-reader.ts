@@ -13,8 +13,9 @@ export const WireType = {
 } as const
 
 const GROUP_DEPTH_MAX = 100
-/** Does not count the short fields that `nextCandidate` skips, so any number of metadata entries that fits in 4 MiB stays below it. */
-const PEEKED_FIELDS_MAX = 100_000
+/** A message of 4 MiB has room for no more metadata entries with distinct keys. */
+const PEEKED_FIELDS_MAX = 600_000
+const PEEKED_REPETITIONS_MAX = 1000
 const TWO_POW_32 = 4294967296
 
 /**
@@ -53,7 +54,7 @@ export class FieldReader {
 
   /** Advances to the value of the next field with the given tag. Returns false if there is none. */
   find(target: number): boolean {
-    for (let tag = this.nextCandidate(target); tag !== 0; tag = this.nextCandidate(target)) {
+    for (let tag = this.#nextCandidate(target); tag !== 0; tag = this.#nextCandidate(target)) {
       if (tag === target) return true
       this.skip(tag)
     }
@@ -64,7 +65,7 @@ export class FieldReader {
    * Like `next`, but first skips the fields whose tag is not `target` and takes one byte, as does their length or varint. A message has room
    * for two million of those, and this loop is several times faster than `skip`.
    */
-  nextCandidate(target: number): number {
+  #nextCandidate(target: number): number {
     const { buffer, end } = this
     let { position } = this
     while (position + 1 < end) {
@@ -316,16 +317,21 @@ export function readStringField(message: Buffer, field: number): string {
  * rest of the message, so that an invalid message can still be identified. It also ignores the rest after a group, or after far more
  * fields than a valid message has.
  */
-export function peekField(message: Buffer, field: number): Buffer {
+export function peekField(message: Buffer, field: number, fieldsMax = PEEKED_FIELDS_MAX): Buffer {
   const reader = new FieldReader(message)
   let [start, end] = [0, 0]
   try {
     const target = lengthDelimitedTag(field)
-    for (let fields = 0; fields < PEEKED_FIELDS_MAX; fields++) {
-      const tag = reader.nextCandidate(target)
+    for (
+      let fields = 0, repetitions = 0;
+      fields < fieldsMax && repetitions < PEEKED_REPETITIONS_MAX;
+      fields++
+    ) {
+      const tag = reader.next()
       if (tag === 0 || (tag & 7) === WireType.startGroup) break
       if (tag !== target) reader.skip(tag)
       else {
+        repetitions++
         start = reader.bytes()
         end = reader.position
       }
@@ -334,6 +340,11 @@ export function peekField(message: Buffer, field: number): Buffer {
     if (!(error instanceof MalformedMessageError)) throw error
   }
   return message.subarray(start, end)
+}
+
+/** Like `peekField`, for the outer message of a handler stream. That has no lists, so this gives up much sooner. */
+export function peekEnvelopeField(envelope: Buffer, field: number): Buffer {
+  return peekField(envelope, field, PEEKED_REPETITIONS_MAX)
 }
 
 export function lengthDelimitedTag(field: number): number {

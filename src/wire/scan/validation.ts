@@ -33,6 +33,7 @@ interface FieldRule {
   readonly wireType: number
   readonly isString: boolean
   readonly isVarint32: boolean
+  readonly isMap: boolean
   /** Identifies a singular field in a bit set. It is 0 for a repeated field. */
   readonly bit: number
   readonly message: MessageSchema | undefined
@@ -62,6 +63,7 @@ export function messageSchema(type: MessageType): MessageSchema {
       wireType: scalarWireType ?? WireType.lengthDelimited,
       isString: fieldType === 'string',
       isVarint32: fieldType === 'varint32',
+      isMap: fieldType.startsWith(`${type}.`) && fieldType.endsWith('Entry'),
       bit: label === 'repeated' ? 0 : 1 << index,
       message: scalarWireType === undefined ? messageSchema(fieldType as MessageType) : undefined
     }
@@ -70,9 +72,16 @@ export function messageSchema(type: MessageType): MessageSchema {
   return { name: type, fields, requiredBits }
 }
 
+/** Like `messageSchema`, but without rules for the embedded messages. The caller must validate each of those before it reads it. */
+export function shallowSchema(type: MessageType): MessageSchema {
+  const schema = messageSchema(type)
+  return { ...schema, fields: schema.fields.map(rule => rule && { ...rule, message: undefined }) }
+}
+
 /**
  * Checks that every protobuf library can decode the message in `bytes[start, end)`, and can afford to. Takes linear time, and allocates
- * only to check a long string. Returns the number of entries in its maps and repeated fields.
+ * only to check a long string. Returns the number of entries in its maps and repeated fields. Call it before anything else reads the
+ * message, because it stops at the first excess field, whereas a scan would visit millions.
  *
  * Throws `MalformedMessageError` for invalid protobuf, and for input on which some library fails:
  * - a known field with the wrong wire type, a padded 32-bit varint, or a map entry without its message (protobuf.js);
@@ -82,17 +91,31 @@ export function messageSchema(type: MessageType): MessageSchema {
  * Throws AXONIQ-2001 if the message, with those embedded in it, exceeds `ENTRIES_MAX` or `EXTRA_FIELDS_MAX`.
  */
 export function validateMessage(bytes: Buffer, schema: MessageSchema, start = 0, end = bytes.length): number {
-  return validate(bytes, schema, start, end, 0)
+  return validate(bytes, schema, start, end, undefined)
 }
 
-/** Like `validateMessage`, for a message with a list that has its own limit. `exempt` entries do not count toward `ENTRIES_MAX`. */
-export function validateMessageWithList(bytes: Buffer, schema: MessageSchema, exempt: number): number {
-  return validate(bytes, schema, 0, bytes.length, exempt)
+/** A limit on the total number of entries in the repeated fields of a message, other than its maps. */
+export interface ListLimit {
+  readonly entriesMax: number
+  error(): Error
 }
 
-function validate(bytes: Buffer, schema: MessageSchema, start: number, end: number, exempt: number): number {
+/** Like `validateMessage`, for a message whose lists have a limit of their own. Only map entries count toward `ENTRIES_MAX` and the result. */
+export function validateMessageWithLists(bytes: Buffer, schema: MessageSchema, limit: ListLimit): number {
+  return validate(bytes, schema, 0, bytes.length, limit)
+}
+
+function validate(
+  bytes: Buffer,
+  schema: MessageSchema,
+  start: number,
+  end: number,
+  listLimit: ListLimit | undefined
+): number {
   cursor.position = start
-  cursor.entries = -exempt
+  cursor.entries = 0
+  cursor.listEntries = 0
+  cursor.listLimit = listLimit
   cursor.extraFields = 0
   validateFields(bytes, schema, end)
   return cursor.entries
@@ -103,10 +126,12 @@ class Cursor {
   position = 0
   field = 0
   entries = 0
+  listEntries = 0
+  listLimit: ListLimit | undefined
   extraFields = 0
 }
 
-/** One instance is enough, because validation is synchronous and calls no other code. */
+/** One instance is enough, because validation is synchronous and never nested. */
 const cursor = new Cursor()
 
 function validateFields(bytes: Buffer, schema: MessageSchema, end: number): void {
@@ -160,7 +185,10 @@ function skipUnknownField(
 }
 
 function countEntry(rule: FieldRule): void {
-  if (++cursor.entries > ENTRIES_MAX)
+  const { listLimit } = cursor
+  if (listLimit !== undefined && !rule.isMap) {
+    if (++cursor.listEntries > listLimit.entriesMax) throw listLimit.error()
+  } else if (++cursor.entries > ENTRIES_MAX)
     throw new ServerError(
       'AXONIQ-2001',
       `A message may have at most ${ENTRIES_MAX} entries in its metadata and other lists, and ${rule.name} exceeds that. Move the data to the payload`

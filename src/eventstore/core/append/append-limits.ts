@@ -24,12 +24,7 @@ export function checkTransactionSize(
   bytes: number,
   limits: AppendLimits
 ): ServerError | undefined {
-  if (count > limits.eventsMax) {
-    return new ServerError(
-      'AXONIQ-2002',
-      `A transaction may have at most ${limits.eventsMax} events (axoniq.axonserver.max-events-per-transaction); split it into smaller transactions`
-    )
-  }
+  if (count > limits.eventsMax) return tooManyEventsError(limits.eventsMax)
   if (bytes > limits.transactionBytesMax) {
     return new ServerError(
       'AXONIQ-2001',
@@ -37,6 +32,13 @@ export function checkTransactionSize(
     )
   }
   return undefined
+}
+
+export function tooManyEventsError(eventsMax: number): ServerError {
+  return new ServerError(
+    'AXONIQ-2002',
+    `A transaction may have at most ${eventsMax} events (axoniq.axonserver.max-events-per-transaction); split it into smaller transactions`
+  )
 }
 
 /** Returns AXONIQ-2001 if a transaction has too many metadata entries in total. Every replica scans them while it applies the transaction. */

@@ -4,7 +4,7 @@ import {
   FieldReader,
   type MessageSchema,
   ServerError,
-  validateMessageWithList,
+  validateMessageWithLists,
   wrapMessage
 } from '../../../wire/index.js'
 import { type TimeSlicer, WorkCost } from '../read/time-slicer.js'
@@ -75,7 +75,7 @@ export function readEventQuery(message: Buffer, termsMax = Number.POSITIVE_INFIN
 /** Like `readEventQuery`, for a message from a client. It is validated first, so that unknown and repeated fields cost little. */
 export function readClientQuery(message: Buffer, schema: MessageSchema, termsMax: number): EventQuery {
   // Each term is an entry, and may have a criterion of its own.
-  validateMessageWithList(message, schema, 2 * termsMax)
+  validateMessageWithLists(message, schema, { entriesMax: 2 * termsMax, error: () => tooManyTerms(termsMax) })
   return readEventQuery(message, termsMax)
 }
 
@@ -147,7 +147,7 @@ export class AnyTagCondition {
 }
 
 /** Estimates, without parsing a message, the maximum number of bytes that the message and its parsed criteria will occupy in memory. */
-export function estimateQueryMemoryBytes({ length }: Buffer): number {
+export function estimateQueryMemoryBytes({ length }: Pick<Buffer, 'length'>): number {
   return 2 * length + Math.min(length * OBJECT_BYTES_PER_BYTE, OBJECT_BYTES_MAX)
 }
 

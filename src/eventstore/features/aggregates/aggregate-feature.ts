@@ -1,3 +1,4 @@
+import type { Reservation } from '../../../kernel/index.js'
 import { withSnapshotFlag } from '../../../wire/index.js'
 import {
   checkAggregates,
@@ -58,8 +59,14 @@ export class AggregateApi {
   /**
    * Appends the events atomically (EventStore.AppendEvent), and resolves once they are durable and visible. In a DCB context, the result is
    * the consistency marker: the token after the last event. Rejects with AXONIQ-2000 on a sequence number conflict.
+   *
+   * A DCB context charges the converted events and their condition to `memory`, and rejects with AXONIQ-1900 if they do not fit.
    */
-  async append(events: readonly Buffer[], caller = NEVER_CANCELLED): Promise<number | undefined> {
+  async append(
+    events: readonly Buffer[],
+    caller = NEVER_CANCELLED,
+    memory?: Reservation
+  ): Promise<number | undefined> {
     if (events.length === 0) return undefined
     const { store, state } = this
     const { dcb } = this.deps
@@ -81,7 +88,7 @@ export class AggregateApi {
     throwIfServerError(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
-    const deps = { store, state, appends: dcb.appends }
+    const deps = { store, state, appends: dcb.appends, memory }
     return new DcbAggregateAppend(deps, { events, scan }, store.createTimeSlicer(caller)).run()
   }
 

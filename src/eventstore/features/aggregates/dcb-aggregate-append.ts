@@ -1,4 +1,5 @@
-import { readAggregateKey, ServerError } from '../../../wire/index.js'
+import type { Reservation } from '../../../kernel/index.js'
+import { admit, readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
@@ -18,6 +19,12 @@ import type { AggregateState } from './aggregate-state.js'
 import { invalidSequenceError } from './sequence-reserver.js'
 import { distinctTypes, TaggedAggregate } from './tagged-aggregate.js'
 
+/** Estimated memory of the objects for one converted event, and for one criterion of the condition, with the garbage that they leave. */
+const EVENT_OBJECTS_BYTES = 512
+const CRITERION_OBJECTS_BYTES = 768
+/** The tag of a criterion is copied into its term, its encoded form, the whole condition and the log entry. */
+const TAG_COPIES = 4
+
 /** The conditional append that the DCB feature provides. */
 export interface ConditionalAppender {
   /** Stores the events, or returns the token of a conflicting event. The caller has already checked the condition up to `since`. */
@@ -33,6 +40,7 @@ interface DcbAggregateAppendDeps {
   readonly store: Pick<ApiServices, 'limits' | 'caughtUp' | 'options'>
   readonly state: LiveState<AggregateState>
   readonly appends: ConditionalAppender
+  readonly memory: Reservation | undefined
 }
 
 interface CheckPassed {
@@ -55,6 +63,8 @@ export class DcbAggregateAppend {
   readonly #types = new Map<MapKey, Buffer[]>()
   /** Slices the work that grows with the transaction. The constructor's `slicer` is for searches. */
   readonly #work: TimeSlicer
+  /** The memory that has been charged for the condition. A repeated check reuses it. */
+  #conditionBytes = 0
 
   constructor(
     private readonly deps: DcbAggregateAppendDeps,
@@ -68,6 +78,8 @@ export class DcbAggregateAppend {
   async run(): Promise<number> {
     const { store, appends } = this.deps
     const { events, scan } = this.transaction
+    const eventBytes = events.reduce((sum, event) => sum + event.length, 0)
+    this.#admit(eventBytes + events.length * EVENT_OBJECTS_BYTES)
     const stored: Buffer[] = []
     for (const [i, event] of events.entries()) {
       if (this.#work.spend(passCost(2, event.length))) await this.#work.yield()
@@ -76,7 +88,7 @@ export class DcbAggregateAppend {
       if (id !== undefined) this.#declareType(id, readAggregateKey(event)!.type)
     }
     const { checked, condition } = await this.#check()
-    const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
+    const bytes = eventBytes + (condition?.bytes.length ?? 0)
     throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
     const outcome = await appends.append({ condition, events: stored }, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
@@ -86,6 +98,16 @@ export class DcbAggregateAppend {
       'AXONIQ-2000',
       `Invalid sequence number: event ${outcome.conflict} was added to the aggregate during the append. Reload the aggregate`
     )
+  }
+
+  #admit(bytes: number): void {
+    if (this.deps.memory !== undefined) admit(this.deps.memory, bytes)
+  }
+
+  #growCondition(totalBytes: number): void {
+    if (totalBytes <= this.#conditionBytes) return
+    this.#admit(totalBytes - this.#conditionBytes)
+    this.#conditionBytes = totalBytes
   }
 
   #declareType(aggregateId: string, type: Buffer): void {
@@ -110,6 +132,7 @@ export class DcbAggregateAppend {
   async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
     const checked = state.deps.dcb.position
     const condition = new AnyTagCondition()
+    let conditionBytes = 0
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
       const aggregate = new TaggedAggregate(state, aggregateId, this.slicer)
@@ -120,6 +143,8 @@ export class DcbAggregateAppend {
         (first > 0 && declared.length === 0 ? await checkType(aggregate, types, first) : undefined)
       if (failure !== undefined) return failure
       for (const key of [AGGREGATE_TAG_KEY, ...types]) {
+        conditionBytes += CRITERION_OBJECTS_BYTES + TAG_COPIES * (key.length + aggregate.id.length)
+        this.#growCondition(conditionBytes)
         condition.add(key, aggregate.id)
         if (this.#work.spend(WorkCost.key + key.length + aggregate.id.length)) await this.#work.yield()
       }

@@ -3,13 +3,17 @@ import {
   FieldReader,
   GrpcStatus,
   messageSchema,
-  ServerError
+  ServerError,
+  shallowSchema,
+  validateMessageWithLists
 } from '../../../wire/index.js'
 import {
   type AppendLimits,
   checkTransactionEntries,
-  checkTransactionSize
+  checkTransactionSize,
+  tooManyEventsError
 } from '../../core/append/append-limits.js'
+import { APPEND_SLICE_COST, passCost } from '../../core/append/append-slicer.js'
 import { encodeTaggedEvent, withoutFormatByte } from '../../core/append/stored-event.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import { type AppendCondition, readClientQuery } from '../../core/tags/criteria.js'
@@ -18,15 +22,19 @@ import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
 const RequestField = { condition: 10, event: 18, retriedFrom: 80_000 } as const
 
+const REQUEST = shallowSchema('event.dcb.AppendEventsRequest')
 const CONDITION = messageSchema('event.dcb.ConsistencyCondition')
 
-/** Accumulates the messages of one DcbEventStore.Append call. */
+/** Accumulates the messages of one DcbEventStore.Append call. Its members are complete only when `unreadBytes` is 0. */
 export class AppendRequest {
   /** The events, in stored form. */
   readonly events: Buffer[] = []
   condition: AppendCondition | undefined
   /** Set when a node retries the call after losing the response. If the first attempt was stored, its events are at or after this token. */
   retriedFrom: number | undefined
+  /** Size of the messages, or parts of them, that are left for `readSlice`. */
+  unreadBytes = 0
+  readonly #unread: FieldReader[] = []
   #bytes = 0
   #tags = 0
   #entries = 0
@@ -38,15 +46,37 @@ export class AppendRequest {
     private readonly accept: (stored: Buffer) => Buffer = stored => stored
   ) {}
 
-  /** Adds an encoded `AppendEventsRequest`. Throws if it is malformed or would make the transaction exceed a limit. */
+  /** Adds an encoded `AppendEventsRequest`, and reads one time slice of it unless an earlier one is unfinished. Throws like `readSlice`. */
   add(message: Buffer): void {
-    const reader = new FieldReader(message)
-    for (let field = reader.next(); field !== 0; field = reader.next()) {
-      if (field === RequestField.event) this.#addEvent(reader.view())
-      else if (field === RequestField.condition) this.#setCondition(reader.view())
-      else if (field === RequestField.retriedFrom) this.retriedFrom = Math.max(0, reader.int64())
-      else reader.skip(field)
+    const { eventsMax } = this.limits
+    validateMessageWithLists(message, REQUEST, {
+      entriesMax: eventsMax,
+      error: () => tooManyEventsError(eventsMax)
+    })
+    this.unreadBytes += message.length
+    if (this.#unread.push(new FieldReader(message)) === 1) this.readSlice()
+  }
+
+  /** Reads further fields, for one time slice. Throws if one is malformed or would make the transaction exceed a limit. */
+  readSlice(): void {
+    let finished = 0
+    for (let cost = 0; finished < this.#unread.length && cost < APPEND_SLICE_COST; ) {
+      const reader = this.#unread[finished]!
+      const start = reader.position
+      this.#readField(reader)
+      this.unreadBytes -= reader.position - start
+      cost += passCost(1, reader.position - start)
+      if (reader.position === reader.end) finished++
     }
+    this.#unread.splice(0, finished)
+  }
+
+  #readField(reader: FieldReader): void {
+    const field = reader.next()
+    if (field === RequestField.event) this.#addEvent(reader.view())
+    else if (field === RequestField.condition) this.#setCondition(reader.view())
+    else if (field === RequestField.retriedFrom) this.retriedFrom = Math.max(0, reader.int64())
+    else if (field !== 0) reader.skip(field)
   }
 
   #addEvent(event: Buffer): void {

@@ -1,3 +1,4 @@
+import { yieldToEventLoop } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
@@ -45,6 +46,10 @@ export class ConditionalAppends {
 
   /** Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. */
   async commit(request: AppendRequest, caller: Cancellable): Promise<AppendResult> {
+    while (request.unreadBytes > 0) {
+      await yieldToEventLoop(this.store.options.clock)
+      request.readSlice()
+    }
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
     const outcome = await (request.retriedFrom === undefined

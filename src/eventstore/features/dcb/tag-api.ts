@@ -1,5 +1,12 @@
 import { Mutex, yieldToEventLoop } from '../../../kernel/index.js'
-import { FieldReader, GrpcStatus, readTagText, ServerError } from '../../../wire/index.js'
+import {
+  FieldReader,
+  GrpcStatus,
+  messageSchema,
+  readTagText,
+  ServerError,
+  validateMessage
+} from '../../../wire/index.js'
 import { checkDeliverableWithTags } from '../../core/append/deliverable-size.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -17,6 +24,7 @@ const SEQUENCE = 8
 /** Every entry that changes an event's tags includes its original tags, if they have at most this size. */
 const COPIED_TAGS_BYTES_MAX = 4096
 /** Takes the place of the original tags if `apply` will not read them. */
+const GET_TAGS_REQUEST = messageSchema('event.dcb.GetTagsRequest')
 const NO_TAGS = encodeEventTags({ name: '', tags: new Map() })
 /** After a call has processed an event or tags of this size, other work runs before the next call. */
 const LARGE_BYTES = 64 * 1024
@@ -34,6 +42,7 @@ export class TagApi {
 
   /** Returns an event's distinct tags, each as an encoded `Tag` (GetTags). */
   async get(request: Buffer): Promise<Buffer[]> {
+    validateMessage(request, GET_TAGS_REQUEST)
     const token = await this.#existingToken(request)
     return this.#mutex.run(async () => {
       const changed = await this.#changedTags(token)

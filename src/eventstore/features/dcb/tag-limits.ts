@@ -1,4 +1,10 @@
-import { FieldReader, messageSchema, ServerError, validateMessageWithList } from '../../../wire/index.js'
+import {
+  FieldReader,
+  type MessageSchema,
+  messageSchema,
+  ServerError,
+  validateMessageWithLists
+} from '../../../wire/index.js'
 import { TaggedEventField, tagBytes } from '../../core/tags/terms.js'
 
 /** Limits on tags and criteria. */
@@ -19,17 +25,22 @@ const TAG_CHANGE = messageSchema('event.dcb.AddTagsRequest')
 
 /** Validates a `TaggedEvent`, and counts its tags and metadata entries. Throws if a limit is exceeded or if a reader could not decode it. */
 export function validateTaggedEvent(event: Buffer, options: DcbOptions): { tags: number; entries: number } {
-  const tags = countTags(event, options)
-  return { tags, entries: validateMessageWithList(event, TAGGED_EVENT, tags) }
+  return validateWithTags(event, TAGGED_EVENT, options)
 }
 
 /** Like `validateTaggedEvent`, for an `AddTagsRequest` or a `RemoveTagsRequest`. */
 export function validateTagChange(request: Buffer, options: DcbOptions): void {
-  validateMessageWithList(request, TAG_CHANGE, countTags(request, options))
+  validateWithTags(request, TAG_CHANGE, options)
+}
+
+function validateWithTags(message: Buffer, schema: MessageSchema, { eventTagsMax, tagBytesMax }: DcbOptions) {
+  const limit = { entriesMax: eventTagsMax, error: () => tooManyTagsError(eventTagsMax) }
+  const entries = validateMessageWithLists(message, schema, limit)
+  return { tags: countTags(message, tagBytesMax), entries }
 }
 
 /** Counts the tags and checks their size. All three messages keep their tags in the same field. */
-function countTags(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
+function countTags(message: Buffer, tagBytesMax: number): number {
   const reader = new FieldReader(message)
   let tags = 0
   let events = 0
@@ -40,7 +51,7 @@ function countTags(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): 
       reader.skip(field)
       continue
     }
-    if (++tags > eventTagsMax) throw tooManyTagsError(eventTagsMax)
+    tags++
     const tag = reader.message()
     if (tag.end - tag.position > tagBytesMax && tagBytes(tag) > tagBytesMax)
       throw new ServerError(

@@ -3,12 +3,7 @@ import type { CallMetadata, GrpcMethod, OversizeReader } from '../../grpc/index.
 import { GrpcStatus } from '../../grpc-status.js'
 import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
-import {
-  type DeframerOptions,
-  MessageDeframer,
-  type MessageSink,
-  retainableSlice
-} from './message-deframer.js'
+import { type DeframerOptions, MessageDeframer, type MessageSink } from './message-deframer.js'
 import { errorTrailers, okTrailers, responseHeaders } from './response-headers.js'
 import type { CallListener, TransportCall } from './transport-call.js'
 
@@ -108,12 +103,7 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
   }
 
   onData(bytes: Buffer, from: number, to: number): void {
-    // These messages may wait a long time for the half-close, and a small view would pin the entire read buffer in memory.
-    const isWaiting = !this.stream.hasEnded && (this.#kind === 'unary' || this.#kind === 'clientStream')
-    if (isWaiting) {
-      const own = retainableSlice(bytes, from, to)
-      this.#deframer.push(own, 0, own.length)
-    } else this.#deframer.push(bytes, from, to)
+    this.#deframer.push(bytes, from, to)
     const { heldBytes } = this.#deframer
     if (heldBytes !== this.stream.heldBytes) this.stream.hold(heldBytes)
   }

@@ -3,6 +3,7 @@ import { type Reservation, TickBudget } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
 import type { OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
+import { retainableSlice } from '../../retainable-slice.js'
 import { GrpcStatusError } from './grpc-status-error.js'
 
 /** Receives the output of a `MessageDeframer`. Nothing follows `onComplete` or `onError`. */
@@ -303,19 +304,6 @@ export class MessageDeframer {
     this.close()
     this.sink.onError(error)
   }
-}
-
-/** Buffers up to this size are never copied, because a copy would save too little memory. */
-const SMALL_BUFFER_BYTES = 4096
-
-/** Returns a slice that is safe to retain. A small slice of a large buffer is copied, because a view would pin the whole buffer. */
-export function retainableSlice(bytes: Buffer, from = 0, to = bytes.length): Buffer {
-  const { byteLength } = bytes.buffer
-  if (byteLength <= SMALL_BUFFER_BYTES || (to - from) * 4 >= byteLength) return bytes.subarray(from, to)
-  // `allocUnsafe` carves small buffers out of a shared 8 KiB pool, which is much cheaper than allocating each separately.
-  const copy = Buffer.allocUnsafe(to - from)
-  bytes.copy(copy, 0, from, to)
-  return copy
 }
 
 const DECOMPRESSORS: Readonly<Record<string, typeof gunzipSync>> = { gzip: gunzipSync, deflate: inflateSync }

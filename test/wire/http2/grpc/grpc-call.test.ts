@@ -14,32 +14,6 @@ const request = Buffer.concat([
 ])
 const message = Buffer.of(0, 0, 0, 0, 1, 7)
 
-for (const kind of ['unary', 'clientStream'] as const) {
-  t.test(`a message waiting for its half-close does not pin the read buffer: ${kind}`, t => {
-    const messages: Buffer[] = []
-    const listener = {
-      onMessage: (message: Buffer) => void messages.push(message),
-      onEnd() {},
-      onError() {},
-      onAbort: () => false,
-      onDrain() {}
-    }
-    const options = {
-      ...connectionOptions(),
-      messageBytesMax: 100,
-      onCall: (call: GrpcCall) => call.start(listener, kind)
-    }
-    const { http2 } = new GrpcConnection({ schedule() {}, write() {}, end() {} }, 'test', options)
-    const others = frame(99, 0, 0, Buffer.alloc(16_000))
-    const halves = [frame(0, 0, 3, message.subarray(0, 2)), frame(0, 0, 3, message.subarray(2))]
-    http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, request), frame(1, 4, 3, request)]))
-    http2.receive(Buffer.concat([others, frame(0, 0, 1, message), ...halves, others]))
-    t.strictSame(messages, [Buffer.of(7), Buffer.of(7)])
-    t.ok(messages.every(({ buffer }) => buffer.byteLength <= Buffer.poolSize))
-    t.end()
-  })
-}
-
 t.test(
   'a half-close does not commit if the client cancels in the same write as its PING acknowledgment',
   async t => {

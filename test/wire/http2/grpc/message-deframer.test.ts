@@ -158,3 +158,23 @@ t.test('spreads decompression over event loop iterations, and keeps the order of
   )
   t.same([sink.ends, sink.faults], [1, []])
 })
+
+t.test('an incomplete message does not pin the read buffer', async t => {
+  for (const length of [2, 16_384]) {
+    const sink = new Sink()
+    const deframer = new MessageDeframer(
+      sink,
+      { messageBytesMax: 20_000 },
+      'identity',
+      unlimitedReservation()
+    )
+    const message = Buffer.alloc(20_000, 7)
+    const bytes = frame(message)
+    const readBuffer = Buffer.alloc(65_536, bytes)
+    deframer.push(readBuffer, 0, length)
+    // This would corrupt the message if the deframer had kept a view.
+    readBuffer.fill(0xff)
+    deframer.push(bytes, length, bytes.length)
+    t.ok(sink.messages[0]?.equals(message), `${length} bytes`)
+  }
+})
