@@ -50,13 +50,13 @@ export async function compareServers(
   const all: Running[] = []
   try {
     for (const candidate of candidates) all.push(await start(candidate))
-    for (const one of all) {
-      await fill(one.clients, PERMITS * 2)
-      await measure(one, options.warmUpSeconds, options.scenarios)
-    }
-    for (let round = 0; round < options.rounds; round++) {
-      for (const one of round % 2 === 0 ? all : all.toReversed())
-        one.rows.push(await measure(one, options.seconds, options.scenarios))
+    for (const one of all) await fill(one.clients, PERMITS * 2)
+    // One scenario at a time, so that the measurements of a round are close together.
+    for (const scenario of options.scenarios ?? SCENARIOS) {
+      for (const one of all) await measure(one, options.warmUpSeconds, scenario)
+      for (let round = 0; round < options.rounds; round++)
+        for (const one of round % 2 === 0 ? all : all.toReversed())
+          one.rows[round] = [...(one.rows[round] ?? []), ...(await measure(one, options.seconds, scenario))]
     }
   } finally {
     for (const { server, clients } of all) {
@@ -84,19 +84,22 @@ async function start(candidate: Candidate): Promise<Running> {
 async function measure(
   { server, connect, clients }: Running,
   seconds: number,
-  scenarios: readonly Scenario[] = SCENARIOS
+  scenario: Scenario
 ): Promise<Row[]> {
-  const load = { seconds, warmUpSeconds: 0.1, serverPid: server.pid }
-  const rows: Row[] = []
-  if (scenarios.includes('append')) rows.push(...(await append(clients[0], load)))
-  if (scenarios.includes('stream')) rows.push(...(await stream(clients[0], load)))
-  if (scenarios.includes('aggregate')) rows.push(...(await aggregateReads(clients[0], load)))
-  if (scenarios.includes('command'))
-    rows.push(
-      ...(await commands(...clients, load)),
-      ...(await commandsFromManyClients(connect, clients[1], load))
-    )
-  return rows
+  const load = { seconds, warmUpSeconds: Math.min(0.1, seconds / 5), serverPid: server.pid }
+  switch (scenario) {
+    case 'append':
+      return append(clients[0], load)
+    case 'stream':
+      return stream(clients[0], load)
+    case 'aggregate':
+      return aggregateReads(clients[0], load)
+    case 'command':
+      return [
+        ...(await commands(...clients, load)),
+        ...(await commandsFromManyClients(connect, clients[1], load))
+      ]
+  }
 }
 
 function compare(all: readonly Running[]): Comparison[] {

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 
 export interface Row {
   readonly scenario: string
@@ -18,34 +18,22 @@ export interface Load {
   readonly serverPid: number | undefined
 }
 
-/** Keeps `inFlight` operations in progress, and measures those that complete during the measurement window. */
+/**
+ * Keeps `inFlight` operations in progress, and measures those that start during the measurement window. None is in progress at
+ * either end of the measurement, so the server's CPU time covers exactly these operations, even if the window is short.
+ */
 export async function measure(
   scenario: string,
   name: string,
   load: Load,
   operation: () => Promise<void>
 ): Promise<Row> {
-  const latenciesMs: number[] = []
-  let isCounting = false
-  let isOver = false
-  const worker = async () => {
-    while (!isOver) {
-      const startedMs = performance.now()
-      await operation()
-      if (isCounting) latenciesMs.push(performance.now() - startedMs)
-    }
-  }
-  const workers = Array.from({ length: load.inFlight }, worker)
-  await delay(load.warmUpSeconds)
-  const cpuBefore = cpuMicros(load.serverPid)
+  await repeat(operation, load.inFlight, load.warmUpSeconds)
+  const cpuBefore = threadCpuMicros(load.serverPid)
   const startedMs = performance.now()
-  isCounting = true
-  await delay(load.seconds)
-  isCounting = false
+  const latenciesMs = await repeat(operation, load.inFlight, load.seconds)
   const elapsedSeconds = (performance.now() - startedMs) / 1000
-  const cpuAfter = cpuMicros(load.serverPid)
-  isOver = true
-  await Promise.all(workers)
+  const cpuAfter = threadCpuMicros(load.serverPid)
   latenciesMs.sort((a, b) => a - b)
   const count = latenciesMs.length
   return {
@@ -58,6 +46,20 @@ export async function measure(
   }
 }
 
+/** Repeats an operation in `inFlight` concurrent loops, and returns the latencies in milliseconds. */
+async function repeat(operation: () => Promise<void>, inFlight: number, seconds: number): Promise<number[]> {
+  const latenciesMs: number[] = []
+  const endMs = performance.now() + 1000 * seconds
+  const loop = async () => {
+    for (let startedMs = performance.now(); startedMs < endMs; startedMs = performance.now()) {
+      await operation()
+      latenciesMs.push(performance.now() - startedMs)
+    }
+  }
+  await Promise.all(Array.from({ length: inFlight }, loop))
+  return latenciesMs
+}
+
 /** Counts the messages that a running stream delivers during the measurement window. */
 export async function measureStream(
   scenario: string,
@@ -66,7 +68,7 @@ export async function measureStream(
   delivered: () => number
 ): Promise<Row> {
   await delay(load.warmUpSeconds)
-  const cpuBefore = cpuMicros(load.serverPid)
+  const cpuBefore = threadCpuMicros(load.serverPid)
   const before = delivered()
   const startedMs = performance.now()
   await delay(load.seconds)
@@ -76,7 +78,7 @@ export async function measureStream(
     scenario,
     case: name,
     perSecond: count / elapsedSeconds,
-    ...serverStats(cpuBefore, cpuMicros(load.serverPid), count, load.serverPid)
+    ...serverStats(cpuBefore, threadCpuMicros(load.serverPid), count, load.serverPid)
   }
 }
 
@@ -113,6 +115,14 @@ export function cpuMicros(pid: number | undefined): number | undefined {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) * 10_000
+}
+
+/** Like `cpuMicros`, with the scheduler's resolution. It omits threads that have ended, so use it only under a steady load. */
+function threadCpuMicros(pid: number | undefined): number | undefined {
+  if (pid === undefined) return undefined
+  const nanosOf = (thread: string) =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10)
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanosOf(thread), 0) / 1000
 }
 
 export function residentMegabytes(pid: number): number {
