@@ -102,9 +102,10 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     return false
   }
 
-  /** A client stream retains all its messages until it commits. */
+  /** A service may retain the message that opens a call, and all messages of a client stream. The others are rarely worth a copy. */
   #retainable(message: Buffer): Buffer {
-    if (this.#method.kind !== 'clientStream') return retainableSlice(message)
+    if (this.#received === 1) return retainableSlice(message)
+    if (this.#method.kind !== 'clientStream') return message
     this.#packer ??= new SlicePacker(this.memory)
     return this.#packer.pack(message)
   }

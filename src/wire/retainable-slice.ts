@@ -9,41 +9,37 @@ const SMALL_BUFFER_BYTES = 8 * 1024
 const USED_FRACTION_MIN = 3 / 4
 const BLOCK_BYTES = 8 * 1024
 
-/** Returns `bytes[from, to)` in a form that pins at most 8 KiB, or a third more than its own length. */
-export function retainableSlice(bytes: Buffer, from = 0, to = bytes.length): Buffer {
-  const { byteLength } = bytes.buffer
-  if (byteLength <= SMALL_BUFFER_BYTES || to - from >= USED_FRACTION_MIN * byteLength)
-    return bytes.subarray(from, to)
+/** Returns the slice or a copy of it, so that the result pins at most 8 KiB, or a third more than its own length. */
+export function retainableSlice(slice: Buffer): Buffer {
+  const { byteLength } = slice.buffer
+  if (byteLength <= SMALL_BUFFER_BYTES || slice.length >= USED_FRACTION_MIN * byteLength) return slice
   // `allocUnsafe` carves small buffers out of a shared 8 KiB pool, which is much cheaper than allocating each separately.
-  const copy = Buffer.allocUnsafe(to - from)
-  bytes.copy(copy, 0, from, to)
+  const copy = Buffer.allocUnsafe(slice.length)
+  copy.set(slice)
   return copy
 }
 
 /**
- * Like `retainableSlice`, for an owner that retains thousands of slices, each of which could otherwise pin 8 KiB. Small slices after the first
- * are packed into blocks that no other owner shares. One block is charged to `memory`, and the owner must charge the slices.
+ * Like `retainableSlice`, for an owner that retains thousands of slices, each of which could otherwise pin 8 KiB. Small slices are packed into
+ * blocks that no other owner shares. One block is charged to `memory`, and the owner must charge the slices.
  */
 export class SlicePacker {
-  #isFirst = true
   #block: Buffer | undefined
   #usedBytes = 0
 
-  constructor(private readonly memory: Reservation) {}
+  constructor(memory: Reservation) {
+    memory.charge(BLOCK_BYTES)
+  }
 
-  pack(bytes: Buffer, from = 0, to = bytes.length): Buffer {
-    const length = to - from
-    if (this.#isFirst || length > BLOCK_BYTES / 2) {
-      this.#isFirst = false
-      return retainableSlice(bytes, from, to)
-    }
-    if (this.#block === undefined) this.memory.charge(BLOCK_BYTES)
-    if (this.#block === undefined || this.#usedBytes + length > BLOCK_BYTES) {
+  pack(slice: Buffer): Buffer {
+    if (slice.length > BLOCK_BYTES / 2) return retainableSlice(slice)
+    if (this.#block === undefined || this.#usedBytes + slice.length > BLOCK_BYTES) {
       this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES)
       this.#usedBytes = 0
     }
     const start = this.#usedBytes
-    this.#usedBytes += bytes.copy(this.#block, start, from, to)
+    this.#block.set(slice, start)
+    this.#usedBytes += slice.length
     return this.#block.subarray(start, this.#usedBytes)
   }
 }

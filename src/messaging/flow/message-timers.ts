@@ -27,6 +27,8 @@ export class MessageTimers {
   readonly #timers = new Map<string, MessageTimer>()
   /** The keys of each context's timers, oldest first. */
   readonly #keys = new Map<string, Set<string>>()
+  /** The most recently used timer of each message name. Building and hashing a key takes about 5% of the CPU time of a command. */
+  readonly #recent = new Map<string, MessageTimer>()
   #evicted = 0
 
   constructor(private readonly max = TIMERS_MAX) {}
@@ -44,9 +46,13 @@ export class MessageTimers {
     target: string,
     durationMs: number
   ): MessageTimer | undefined {
-    const key = `${context}\n${request}\n${source}\n${target}`
-    if (key.length > KEY_CHARACTERS_MAX) return undefined
-    const timer = this.#timers.get(key) ?? this.#create(key, context, request, source, target)
+    let timer = this.#recent.get(request)
+    if (timer?.context !== context || timer.target !== target || timer.source !== source) {
+      const key = `${context}\n${request}\n${source}\n${target}`
+      if (key.length > KEY_CHARACTERS_MAX) return undefined
+      timer = this.#timers.get(key) ?? this.#create(key, context, request, source, target)
+      this.#recent.set(timer.request, timer)
+    }
     timer.count++
     timer.totalMs += durationMs
     timer.durations.record(durationMs)
@@ -59,7 +65,8 @@ export class MessageTimers {
   }
 
   removeContext(context: string): void {
-    for (const key of this.#keys.get(context) ?? []) this.#timers.delete(key)
+    const keys = this.#keys.get(context) ?? new Set<string>()
+    for (const key of keys) this.#remove(keys, key)
     this.#keys.delete(context)
   }
 
@@ -94,6 +101,7 @@ export class MessageTimers {
   }
 
   #remove(keys: Set<string>, key: string): void {
+    this.#recent.delete(this.#timers.get(key)!.request)
     keys.delete(key)
     this.#timers.delete(key)
   }

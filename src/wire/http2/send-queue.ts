@@ -1,10 +1,12 @@
+import { retainableSlice } from '../retainable-slice.js'
+
 /** Chunks up to this size are copied, because as views they could pin large buffers in memory while the client reads slowly. */
 const COPIED_BYTES_MAX = 8 * 1024
 /** Blocks grow with the queue, because allocating one costs about as much as filling it. */
 const BLOCK_BYTES_MIN = 4 * 1024
 const BLOCK_BYTES_MAX = 32 * 1024
 
-/** Data that a stream cannot send yet. Large chunks are queued by reference; small ones are coalesced into blocks. */
+/** Data that a stream cannot send yet. Large chunks are queued as they are, unless they would pin a larger buffer; small ones are coalesced into blocks. */
 export class SendQueue {
   bytes = 0
   readonly #chunks: Buffer[] = []
@@ -18,7 +20,7 @@ export class SendQueue {
     this.bytes += bytes.length
     if (bytes.length > COPIED_BYTES_MAX) {
       this.#seal()
-      this.#chunks.push(bytes)
+      this.#chunks.push(retainableSlice(bytes))
       return
     }
     for (let copied = 0; copied < bytes.length; ) {

@@ -142,3 +142,18 @@ t.test('cancellations that wait for permits are charged to their handler', async
   stream.addPermits('', 100)
   t.equal(admission.memory.used, idleBytes)
 })
+
+t.test('a timer that has been removed starts again, even if it was the most recently used', async t => {
+  const timers = new MessageTimers(1)
+  const record = (request = 'Order') => timers.record('default', request, 'caller', 'handler', 1)
+  record()
+  for (const remove of [
+    () => timers.removeClient('default', 'caller'),
+    () => timers.removeContext('default'),
+    () => record('Other')
+  ]) {
+    remove()
+    record()
+    t.match([...timers.values()], [{ request: 'Order', count: 1 }])
+  }
+})

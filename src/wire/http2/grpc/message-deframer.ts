@@ -124,7 +124,7 @@ export class MessageDeframer {
     const last = chunks.at(-1)
     const length = (last?.length ?? 0) + to - from
     if (last === undefined || length > JOINED_BYTES_MAX) {
-      chunks.push(retainableSlice(bytes, from, to))
+      chunks.push(retainableSlice(bytes.subarray(from, to)))
       return
     }
     let joined = this.#joined
