@@ -44,7 +44,7 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
     const { store } = this
     return store.stats.appends.measure(
       () => store.feature(aggregateFeature).append(this.#events, this.call, memory),
-      this.#events.length
+      () => this.#events.length
     )
   }
 

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { aggregateFeature, dcbFeature } from '../../src/eventstore/index.js'
+import { wrapMessage } from '../../src/wire/index.js'
 import { smallAdmission, testOwner } from '../support/admission.js'
 import { appendRequest } from '../support/dcb-messages.js'
 import { append, commit, dcbDisk, source, untilIndexIdle } from './dcb/dcb-fixture.js'
@@ -140,4 +141,22 @@ t.test('the condition of an aggregate append is charged to its caller', async t 
   await t.rejects(appendAll(list(i => event(`id-${i}`, 0), 1500)), { code: 'AXONIQ-1900' })
   t.equal(store.lastToken(), -1, 'nothing is stored')
   t.equal(await appendAll(list(i => event('id', i), 1500)), 1500, 'as many events of one aggregate fit')
+})
+
+t.test('a condition that can never fit is too large, and not an overload to retry', async t => {
+  const limits = { eventsMax: 1000, transactionBytesMax: 220_000 }
+  const { store } = await Member.open(dcbDisk(new GroupHistory(), { limits }))
+  const events = list(i => event(`${i}`.padEnd(1000), 0), 100)
+  const memory = smallAdmission(MiB).memory.reserve(testOwner())
+  await t.rejects(store.feature(aggregateFeature).append(events, undefined, memory), { code: 'AXONIQ-2001' })
+})
+
+t.test('an append to a DCB context may give one aggregate only a few types', async t => {
+  const { store } = await Member.open(dcbDisk())
+  const appendWithTypes = (types: number) =>
+    store
+      .feature(aggregateFeature)
+      .append(list(i => Buffer.concat([event('a', i), wrapMessage(4, Buffer.from(`T${i % types}`))]), 100))
+  await t.rejects(appendWithTypes(17), { code: 'AXONIQ-2001', message: /at most 16 types/ })
+  t.equal(await appendWithTypes(16), 100)
 })

@@ -80,7 +80,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     const { store } = this
     return store.stats.appends.measure(
       () => store.feature(dcbFeature).appends.commit(this.#request, this.call),
-      this.#request.events.length
+      ({ count }) => count
     )
   }
 

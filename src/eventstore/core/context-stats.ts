@@ -16,12 +16,12 @@ export class OperationStats {
     this.timer = new DurationTimer(clock, windowMs)
   }
 
-  /** Runs and measures one operation. If it succeeds, `count` is added to the rate. */
-  async measure<T>(operation: () => Promise<T>, count = 1): Promise<T> {
+  /** Runs and measures one operation. If it succeeds, it counts toward the rate once, or as often as `countOf` returns. */
+  async measure<T>(operation: () => Promise<T>, countOf?: (result: T) => number): Promise<T> {
     const startedMs = this.#start()
     try {
       const result = await operation()
-      this.rate.mark(count)
+      this.rate.mark(countOf?.(result))
       return result
     } catch (error) {
       this.errors++

@@ -28,6 +28,10 @@ const CLASSIC: Readonly<Record<string, () => Buffer[]>> = {
     return list(EVENTS_MAX, i => classicEvent(id, i))
   },
   'most aggregates': () => list(EVENTS_MAX, () => classicEvent(newId())),
+  'most aggregate types': () => {
+    const id = newId(HASHED_LENGTH)
+    return list(EVENTS_MAX, i => classicEvent(id, i, field(4, newId(HASHED_LENGTH))))
+  },
   'most long aggregate ids': () => list(EVENTS_MAX, () => classicEvent(newId(150))),
   'most metadata entries in total': () => {
     const entries = metadata(7, field(1, 'v'))

@@ -228,3 +228,9 @@ t.test('a stream pauses under backpressure, and continues when the transport dra
   await eventually(hasWritten(2), 'the second event is written')
   listener.onCancel()
 })
+
+t.test('counts all events of an append that is read in slices', async t => {
+  const { eventStore, store } = await Member.open(dcbDisk())
+  await new DcbPort(dcbServiceOf(eventStore)).call('/Append', appendRequest(Array(8000).fill(ONE)))
+  t.equal(store.stats.appends.rate.count, 8000)
+})

@@ -6,7 +6,7 @@ import type { StateOverlay } from './state-overlay.js'
 const BYTES_PER_PAUSE = 8 * 1024 * 1024
 /**
  * The most memory for changed keys before entries wait for a checkpoint. Writing them takes about six times as much, mostly in the engine's
- * batch and memtables, and the allocator rarely returns that memory.
+ * batch and memtables, and the allocator rarely returns that memory. The checkpoint in progress is not counted.
  */
 export const UNCHECKPOINTED_BYTES_MAX = 16 * 1024 * 1024
 /** The same limit for aggregate indexes. It is higher because every append adds to them. */

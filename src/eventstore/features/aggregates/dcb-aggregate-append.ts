@@ -24,6 +24,8 @@ const EVENT_OBJECTS_BYTES = 512
 const CRITERION_OBJECTS_BYTES = 768
 /** The tag of a criterion is copied into its term, its encoded form, the whole condition and the log entry. */
 const TAG_COPIES = 4
+/** The types of one aggregate are checked in a single search. An aggregate normally has one. */
+const TYPES_PER_AGGREGATE_MAX = 16
 
 /** The conditional append that the DCB feature provides. */
 export interface ConditionalAppender {
@@ -63,8 +65,9 @@ export class DcbAggregateAppend {
   readonly #types = new Map<MapKey, Buffer[]>()
   /** Slices the work that grows with the transaction. The constructor's `slicer` is for searches. */
   readonly #work: TimeSlicer
+  readonly #eventBytes: number
   /** The memory that has been charged for the condition. A repeated check reuses it. */
-  #conditionBytes = 0
+  #conditionMemoryBytes = 0
 
   constructor(
     private readonly deps: DcbAggregateAppendDeps,
@@ -72,14 +75,14 @@ export class DcbAggregateAppend {
     private readonly slicer: TimeSlicer
   ) {
     this.#work = appendSlicer(deps.store.options.clock)
+    this.#eventBytes = transaction.events.reduce((sum, event) => sum + event.length, 0)
   }
 
   /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
   async run(): Promise<number> {
-    const { store, appends } = this.deps
+    const { appends } = this.deps
     const { events, scan } = this.transaction
-    const eventBytes = events.reduce((sum, event) => sum + event.length, 0)
-    this.#admit(eventBytes + events.length * EVENT_OBJECTS_BYTES)
+    this.#admit(this.#eventBytes + events.length * EVENT_OBJECTS_BYTES)
     const stored: Buffer[] = []
     for (const [i, event] of events.entries()) {
       if (this.#work.spend(passCost(2, event.length))) await this.#work.yield()
@@ -88,8 +91,7 @@ export class DcbAggregateAppend {
       if (id !== undefined) this.#declareType(id, readAggregateKey(event)!.type)
     }
     const { checked, condition } = await this.#check()
-    const bytes = eventBytes + (condition?.bytes.length ?? 0)
-    throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
+    this.#checkSize(condition?.bytes.length ?? 0)
     const outcome = await appends.append({ condition, events: stored }, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
@@ -104,16 +106,30 @@ export class DcbAggregateAppend {
     if (this.deps.memory !== undefined) admit(this.deps.memory, bytes)
   }
 
-  #growCondition(totalBytes: number): void {
-    if (totalBytes <= this.#conditionBytes) return
-    this.#admit(totalBytes - this.#conditionBytes)
-    this.#conditionBytes = totalBytes
+  #checkSize(conditionBytes: number): void {
+    const { events } = this.transaction
+    throwIfServerError(
+      checkTransactionSize(events.length, this.#eventBytes + conditionBytes, this.deps.store.limits)
+    )
+  }
+
+  /** Admits the condition as it grows. The size is checked first, so that an append that can never fit is not reported as an overload. */
+  #admitCondition(criteria: number, tagBytes: number): void {
+    this.#checkSize(tagBytes)
+    const memoryBytes = criteria * CRITERION_OBJECTS_BYTES + TAG_COPIES * tagBytes
+    if (memoryBytes <= this.#conditionMemoryBytes) return
+    this.#admit(memoryBytes - this.#conditionMemoryBytes)
+    this.#conditionMemoryBytes = memoryBytes
   }
 
   #declareType(aggregateId: string, type: Buffer): void {
     const types = this.#types.get(mapKey(aggregateId))
     if (types === undefined) this.#types.set(mapKey(aggregateId), [type])
-    else if (!types.at(-1)!.equals(type)) types.push(type)
+    else if (!types.some(known => known.equals(type)) && types.push(type) > TYPES_PER_AGGREGATE_MAX)
+      throw new ServerError(
+        'AXONIQ-2001',
+        `An append may use at most ${TYPES_PER_AGGREGATE_MAX} types for one aggregate, and ${aggregateId.slice(0, 100)} exceeds that. Give all its events the same aggregate type`
+      )
   }
 
   async #check(): Promise<CheckPassed> {
@@ -132,7 +148,8 @@ export class DcbAggregateAppend {
   async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
     const checked = state.deps.dcb.position
     const condition = new AnyTagCondition()
-    let conditionBytes = 0
+    let criteria = 0
+    let tagBytes = 0
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
       const aggregate = new TaggedAggregate(state, aggregateId, this.slicer)
@@ -143,8 +160,8 @@ export class DcbAggregateAppend {
         (first > 0 && declared.length === 0 ? await checkType(aggregate, types, first) : undefined)
       if (failure !== undefined) return failure
       for (const key of [AGGREGATE_TAG_KEY, ...types]) {
-        conditionBytes += CRITERION_OBJECTS_BYTES + TAG_COPIES * (key.length + aggregate.id.length)
-        this.#growCondition(conditionBytes)
+        tagBytes += key.length + aggregate.id.length
+        this.#admitCondition(++criteria, tagBytes)
         condition.add(key, aggregate.id)
         if (this.#work.spend(WorkCost.key + key.length + aggregate.id.length)) await this.#work.yield()
       }

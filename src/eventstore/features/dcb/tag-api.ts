@@ -20,11 +20,11 @@ import { type DcbOptions, validateTagChange } from './tag-limits.js'
 
 /** Protobuf tag of the `sequence` field, which is the same in all three requests (dcb.proto). */
 const SEQUENCE = 8
+const GET_TAGS_REQUEST = messageSchema('event.dcb.GetTagsRequest')
 
 /** Every entry that changes an event's tags includes its original tags, if they have at most this size. */
 const COPIED_TAGS_BYTES_MAX = 4096
 /** Takes the place of the original tags if `apply` will not read them. */
-const GET_TAGS_REQUEST = messageSchema('event.dcb.GetTagsRequest')
 const NO_TAGS = encodeEventTags({ name: '', tags: new Map() })
 /** After a call has processed an event or tags of this size, other work runs before the next call. */
 const LARGE_BYTES = 64 * 1024
