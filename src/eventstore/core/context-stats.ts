@@ -16,7 +16,7 @@ export class OperationStats {
     this.timer = new DurationTimer(clock, windowMs)
   }
 
-  /** Runs and measures one operation. If it succeeds, it counts toward the rate once, or as often as `countOf` returns. */
+  /** Runs and measures one operation. If it succeeds, adds `countOf(result)` to the rate, or 1 by default. */
   async measure<T>(operation: () => Promise<T>, countOf?: (result: T) => number): Promise<T> {
     const startedMs = this.#start()
     try {

@@ -5,7 +5,7 @@ import type { StateOverlay } from './state-overlay.js'
 /** Copying this much takes a few milliseconds. */
 const BYTES_PER_PAUSE = 8 * 1024 * 1024
 /**
- * The most memory for changed keys before entries wait for a checkpoint. Writing them takes about six times as much, mostly in the engine's
+ * The most memory for changed keys before entries wait for a checkpoint. Writing them takes several times as much, mostly in the engine's
  * batch and memtables, and the allocator rarely returns that memory. The checkpoint in progress is not counted.
  */
 export const UNCHECKPOINTED_BYTES_MAX = 16 * 1024 * 1024

@@ -24,7 +24,7 @@ const EVENT_OBJECTS_BYTES = 512
 const CRITERION_OBJECTS_BYTES = 768
 /** The tag of a criterion is copied into its term, its encoded form, the whole condition and the log entry. */
 const TAG_COPIES = 4
-/** The types of one aggregate are checked in a single search. An aggregate normally has one. */
+/** Bounds the time for building an aggregate's search criteria, which happens without yielding. An aggregate normally has one type. */
 const TYPES_PER_AGGREGATE_MAX = 16
 
 /** The conditional append that the DCB feature provides. */
@@ -113,7 +113,10 @@ export class DcbAggregateAppend {
     )
   }
 
-  /** Admits the condition as it grows. The size is checked first, so that an append that can never fit is not reported as an overload. */
+  /**
+   * Charges the memory of the condition built so far. Checks the transaction size first, so that an oversized append fails with AXONIQ-2001
+   * rather than with AXONIQ-1900, which tells the client to retry.
+   */
   #admitCondition(criteria: number, tagBytes: number): void {
     this.#checkSize(tagBytes)
     const memoryBytes = criteria * CRITERION_OBJECTS_BYTES + TAG_COPIES * tagBytes
