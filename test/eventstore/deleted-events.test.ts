@@ -1,5 +1,6 @@
 import t from 'tap'
 import { encodeEntry } from '../../src/eventstore/core/entry.js'
+import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/state/apply-throttle.js'
 import { encodeSortable } from '../../src/eventstore/core/state/keys.js'
 import { DcbEntry } from '../../src/eventstore/features/dcb/dcb-entries.js'
 import { RetentionEntry } from '../../src/eventstore/features/retention/retention-entries.js'
@@ -297,21 +298,16 @@ t.test(
   }
 )
 
-t.test('a deletion triggers a checkpoint once the unwritten keys exceed 16 MiB', async t => {
-  const member = await open({ ...dcbDisk(), dcb: false })
-  const { store, clock, eventStore } = member
-  const checkpointsAfterDeletion = async (before: number) => {
-    await deleteBefore(store, before)
-    clock.advance(0)
-    await eventStore.checkpointer.runExclusive(() => {})
-    return eventStore.checkpointer.stats.checkpoints
-  }
-  await store.feature(aggregateFeature).append([event('a', 0), event('a', 1)])
-  t.equal(await checkpointsAfterDeletion(1), 0)
-  for (const sequence of [0, 1])
-    await store.feature(snapshotFeature).append(event('a', sequence, 1000, 'x'.repeat(8 * 1024 * 1024)))
-  t.equal(await checkpointsAfterDeletion(2), 1)
-  t.equal(store.state.overlay.bytes, 0)
+t.test('a long deletion writes checkpoints, so that its tombstones do not pile up in memory', async t => {
+  const member = await open(dcbDisk(undefined, { segmentBytesMax: 1024 * 1024 }))
+  const { store } = member
+  for (let i = 0; i < 1000; i++)
+    await append(store, [tagged('e', ...Array.from({ length: 200 }, (_, k) => `${k}=${i}`))])
+  await member.checkpoint()
+  await deleteBefore(store)
+  const { writtenBytes, unfrozenBytes } = store.state.overlay
+  t.ok(writtenBytes > 1.5 * UNCHECKPOINTED_BYTES_MAX, `${writtenBytes} bytes written`)
+  t.ok(unfrozenBytes <= 1.5 * UNCHECKPOINTED_BYTES_MAX, `${unfrozenBytes} bytes in memory`)
 })
 
 t.test('watermarks never move back, and a failed read of the oldest one is not cached', async t => {

@@ -1,6 +1,6 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
+import type { FeatureState, StateServices } from '../../core/feature.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { Term } from '../../core/tags/terms.js'
 import {
@@ -38,8 +38,6 @@ export interface SavedRetention {
 }
 
 const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
-/** Overlay size above which a deletion triggers a checkpoint. Buffered tombstones take several times more memory than log space. */
-const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
 /** Returns the checkpoint value for a context of which only the event files survive. `token` is the first token in those files. */
 export function retentionAfterStateLoss(token: number): SavedRetention {
@@ -66,7 +64,6 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #oldestWatermark: Promise<TimeWatermark | undefined> | undefined
   /** Set by `prepare` if the next entry would delete an event whose tags have changed since the leader read them. */
   #wasRetagged = false
-  #services: BackgroundServices | undefined
 
   constructor(
     readonly context: StateServices,
@@ -144,14 +141,6 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.saved === UNUSED ? undefined : this.saved
   }
 
-  startWork(services: BackgroundServices): void {
-    this.#services = services
-  }
-
-  async close(): Promise<void> {
-    this.#services = undefined
-  }
-
   get #watermarkBucket(): Buffer {
     return bucketForContext(RetentionKeyKind.watermark, this.context.keySpace)
   }
@@ -195,7 +184,6 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     // again, using the tombstones.
     this.#expireBefore(to)
     this.#deleteBefore(to)
-    if (overlay.bytes > OVERLAY_BYTES_MAX) this.#checkpointSoon()
     return true
   }
 
@@ -207,10 +195,5 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     if (token <= this.saved.deletedBefore) return
     this.saved = { ...this.saved, deletedBefore: token }
     this.context.deleteEventsBefore(token)
-  }
-
-  #checkpointSoon(): void {
-    const { clock, onFatal } = this.context.options
-    clock.after(0, () => void this.#services?.checkpointer.run().catch(onFatal))
   }
 }
