@@ -36,8 +36,12 @@ export class SendQueue {
     }
   }
 
-  /** Moves the next `length` bytes to `target`. The queue must hold at least that many. */
-  take(target: Buffer, at: number, length: number): void {
+  /**
+   * Moves the next `length` bytes to `target`. The queue must hold at least that many. Returns the number of bytes that this frees: a chunk
+   * stays in memory until its last byte has been taken.
+   */
+  take(target: Buffer, at: number, length: number): number {
+    let freedBytes = 0
     this.bytes -= length
     const end = at + length
     for (let next = at; next < end; ) {
@@ -49,7 +53,9 @@ export class SendQueue {
       if (this.#taken < chunk.length) continue
       this.#chunks.shift()
       this.#taken = 0
+      freedBytes += chunk.length
     }
+    return freedBytes
   }
 
   /** Queues the filled part of the block. The rest stays in use, or each five-byte prefix of a large message would pin a whole block. */

@@ -173,8 +173,7 @@ export class Http2Stream implements SchedulableStream {
       const length = Math.min(queue.bytes, this.sendWindowBytes, scheduler.windowBytes, FRAME_BYTES_MAX)
       if (length <= 0) return false
       const at = this.#beginData(length)
-      queue.take(scheduler.output.bytes, at, length)
-      this.memory.release(length)
+      this.memory.release(queue.take(scheduler.output.bytes, at, length))
       this.#notifyDrain(queue)
       if (queue.bytes > 0) return true
     }

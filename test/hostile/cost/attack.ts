@@ -2,6 +2,8 @@ import { OPERATIONS, type Operation } from '../../../src/wire/access/operation.j
 import type { Role } from '../../../src/wire/index.js'
 
 export const MIB = 1024 * 1024
+/** The payload size of the events and snapshots that the attacker has stored. */
+export const LARGE_PAYLOAD_BYTES = 3 * MIB
 
 /** The role of an attacker. `NONE` has no token, `ANY` has a role that grants no operation, and `ALL` has every role of a tenant. */
 export type Attacker = Role | 'NONE' | 'ANY' | 'ALL'

@@ -10,7 +10,7 @@ import { ROLES } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { listRpcs, type ServedRpc } from '../support/reflection.js'
 import { ServerMonitor } from '../support/server-monitor.js'
-import { type Attacker, MIB } from './attack.js'
+import { type Attacker, LARGE_PAYLOAD_BYTES } from './attack.js'
 import { Bystander } from './bystander.js'
 import { LargeResponder } from './large-responder.js'
 import type { ProbeCommand, Reading } from './probe.js'
@@ -154,7 +154,7 @@ export class Fixture {
       const stream = client.duplex(PACKAGE + name)
       await once(stream.end(this.encode(PACKAGE + name, JSON.stringify(request))).resume(), 'end')
     }
-    const data = base64(3 * MIB)
+    const data = base64(LARGE_PAYLOAD_BYTES)
     const tag = Array.from({ length: 15 }, (_, i) => ({ key: base64(i + 1), value: base64(60_000) }))
     for (let sequence = 0; sequence < LARGE_EVENTS; sequence++) {
       const event = {

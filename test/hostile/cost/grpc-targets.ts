@@ -17,6 +17,7 @@ import {
   type Attack,
   type Attacker,
   type FloodSize,
+  LARGE_PAYLOAD_BYTES,
   type Launched,
   MIB,
   type Target,
@@ -52,8 +53,13 @@ const RESPONSE_TIMEOUT_MS = 30_000
 /** How long to wait for the end of a response stream, which may be endless. */
 const STREAM_TIMEOUT_MS = 100
 const WINDOW_BYTES_MAX = 2 ** 31 - 1
-/** Enough for one of the fixture's large messages, but not for two. */
-const PARTIAL_WINDOW_BYTES = 4 * MIB
+/** Stream windows for clients that stop reading in the middle of a response. */
+const PARTIAL_WINDOW_BYTES = {
+  // A message that has been sent is no longer charged, so the stream must not hold it while it waits to read the next one.
+  'partly read calls': LARGE_PAYLOAD_BYTES + MIB,
+  // The last few bytes of a message keep all of it in memory.
+  'almost read calls': LARGE_PAYLOAD_BYTES
+}
 
 /** Returns the number of calls or messages in a flood. */
 type Count = (size: FloodSize) => number
@@ -171,12 +177,12 @@ class GrpcTarget implements Target {
       }
     }
     if (this.#method.methodKind === 'unary' || this.#method.methodKind === 'client_streaming') return
-    // A response that has been sent is no longer charged, so the stream must not hold it while it waits to read the next one.
-    yield {
-      name: 'partly read calls',
-      kind: 'flood',
-      launch: size => this.#floodCalls(size, large(size), grpcMessage, { windowBytes: PARTIAL_WINDOW_BYTES })
-    }
+    for (const [name, windowBytes] of Object.entries(PARTIAL_WINDOW_BYTES))
+      yield {
+        name,
+        kind: 'flood',
+        launch: size => this.#floodCalls(size, large(size), grpcMessage, { windowBytes })
+      }
   }
 
   /** Surrounds each frame with filler. A node that retains a view of the frame then retains a whole read buffer. */

@@ -194,6 +194,24 @@ t.test('unread responses apply backpressure once the client is at its memory lim
   t.end()
 })
 
+t.test('a message is charged in full until the client has read its last byte', t => {
+  const shared = { ...options(), memory: smallAdmission().memory }
+  const handler = {
+    onRequest(stream: Http2Stream) {
+      stream.respond(Buffer.of(0x88))
+      stream.write(Buffer.alloc(0), Buffer.alloc(60_000))
+    }
+  }
+  const client = new FakeSocket(handler, shared).sendPreface()
+  client.send(frame(4, 0, 0, setting(4, 0)), open(0))
+  const unreadBytes = shared.memory.used
+  client.send(frame(8, 0, 1, uint32(59_999)))
+  t.equal(shared.memory.used, unreadBytes)
+  client.send(frame(8, 0, 1, uint32(1)))
+  t.equal(shared.memory.used, unreadBytes - 60_000)
+  t.end()
+})
+
 t.test('work that continues after a reset counts as an open request', t => {
   const streams: Http2Stream[] = []
   const handler = {
