@@ -122,7 +122,7 @@ t.test('unfinished transactions share a memory limit', async t => {
       `${ended} were rejected, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
   t.ok(ended > 0, 'transactions over the limit are rejected')
-  t.ok(heldBytes <= (0.75 + 1 / 16) * 512 * mebibyte, 'the buffered events stay within the limit')
+  t.ok(heldBytes <= (0.75 + 1 / 16) * 400 * mebibyte, 'the buffered events stay within the limit')
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
   for (const connection of connections) connection.close()
   await siege.assertRecovered()

@@ -5,7 +5,7 @@ import { MIB } from './attack.js'
 import { fuzzCosts } from './fuzzer.js'
 
 const SHORT_FORM = { memoryBytesMax: 32 * MIB, shares: { cheap: 1, request: 0.05, flood: 0.02 } }
-const LONG_FORM = { memoryBytesMax: 512 * MIB, shares: { cheap: 1, request: 1, flood: 1 } }
+const LONG_FORM = { memoryBytesMax: 400 * MIB, shares: { cheap: 1, request: 1, flood: 1 } }
 
 await t.test(
   'no method or route lets one tenant exhaust the node',

@@ -48,8 +48,9 @@ const TRIAL = {
   stallMs: 400
 }
 const SMALLEST_FLOOD: FloodSize = { calls: 1, bytes: MIB, durationMs: 500 }
-/** The resident memory that the process may have beyond `myelin.admission.memory-max`. With the default, the total is 1 GB. */
-const OVERHEAD_BYTES_MAX = 512 * MIB
+/** Returns the resident memory that the process may have, given `myelin.admission.memory-max`. With the default, it is 1,000 MB. */
+const residentBytesMax = (memoryBytesMax: number) =>
+  Math.max(memoryBytesMax + 512 * MIB, 2.5 * memoryBytesMax)
 /** Live memory that a flood may add without being charged for it, such as caches and writes that await a checkpoint. */
 const UNCHARGED_BYTES_MAX = 128 * MIB
 /** The charge for the bystander's calls and for the request for the metrics varies by less than this. */
@@ -203,7 +204,7 @@ class Fuzzer {
         `${target.name}: ${attack.name}: ${outcomes.join(', ') || 'open'}; stall ${Math.round(stallMs)} ms, resident ${megabytes(peakResidentBytes)}${summary}`
       )
       damage.push(...cost.damage)
-      if (peakResidentBytes > this.options.memoryBytesMax + OVERHEAD_BYTES_MAX)
+      if (peakResidentBytes > residentBytesMax(this.options.memoryBytesMax))
         damage.push(`the node had ${megabytes(peakResidentBytes)} of resident memory`)
       if (attempt > 0) continue
       if (

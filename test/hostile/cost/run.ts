@@ -8,7 +8,7 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string' },
     kind: { type: 'string', multiple: true, default: ['cheap', 'request', 'flood'] },
-    'memory-mb': { type: 'string', default: '512' },
+    'memory-mb': { type: 'string', default: '400' },
     exhaustive: { type: 'boolean', default: false },
     checkout: { type: 'string' }
   }

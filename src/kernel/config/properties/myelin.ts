@@ -109,7 +109,7 @@ export const MYELIN_PROPERTIES = [
   ...group('Admission control', 'myelin.admission', [
     dataSize(
       '.memory-max',
-      '512MB',
+      '400MB',
       'Memory that the node may hold on behalf of clients: requests, queued messages, registrations and unread responses. See [Limits](limits.md#shared-resources).',
       { min: 1024 * 1024 }
     ),
