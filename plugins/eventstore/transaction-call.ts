@@ -43,16 +43,17 @@ export class TransactionCall<Result> implements StreamListener {
   onHalfClose(): void {
     const { transaction } = this
     this.transaction = undefined
-    transaction
-      ?.commit(this.#memory)
-      .then(
-        result => {
-          this.call.write(transaction.encodeResponse(result))
-          this.call.end()
-        },
-        (error: unknown) => this.call.fail(error)
-      )
-      .finally(() => this.#memory.close())
+    transaction?.commit(this.#memory).then(
+      result => {
+        this.#memory.close()
+        this.call.write(transaction.encodeResponse(result))
+        this.call.end()
+      },
+      (error: unknown) => {
+        this.#memory.close()
+        this.call.fail(error)
+      }
+    )
   }
 
   onCancel(): void {

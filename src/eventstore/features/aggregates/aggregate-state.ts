@@ -73,6 +73,8 @@ export class AggregateState implements FeatureState<number | undefined> {
   ): AppendResult | ServerError | typeof CONTEXT_CONVERTED {
     const frames = readEventFrames(entry.data)
     const scan = this.#scans.get(entry.data) ?? scanFrames(frames, readEventCount(entry.data))
+    // The log cache keeps the entry alive for much longer, and the scan is several times the size of a small one.
+    this.#scans.delete(entry.data)
     if (this.classicEnd !== undefined && scan.ranges.size > 0) return CONTEXT_CONVERTED
     const transaction = { storedAtMs, frames, scan }
     if (this.#checked === undefined) return this.append(entry, transaction)
