@@ -26,6 +26,7 @@ import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
 import { HandlerQueue } from './handler-queue.js'
 import type { IncomingRequest } from './incoming-request.js'
+import { InputPacer } from './input-pacer.js'
 import { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
 import { RequestLimits } from './request-limits.js'
@@ -96,8 +97,9 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
       delete raw.headers['x-forwarded-for']
       done()
     })
-  observeRequests(app, options)
-  protectRoutes(app, options)
+  const { admission = new AdmissionControl() } = options
+  observeRequests(app, options, admission)
+  protectRoutes(app, options, admission)
   app.setErrorHandler(sendError)
   app.setNotFoundHandler((request, reply) => send(reply, errors.forUnmatched(incoming(request))))
   app.register(
@@ -110,8 +112,12 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
 }
 
 /** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
-function observeRequests(app: FastifyInstance, options: HttpServerOptions): void {
-  const { guard, audit, requests, admission = new AdmissionControl() } = options
+function observeRequests(
+  app: FastifyInstance,
+  options: HttpServerOptions,
+  admission: AdmissionControl
+): void {
+  const { guard, audit, requests } = options
   const auditRequest = audit && requestAuditor(audit, guard !== undefined)
   app.decorateRequest('route').decorateRequest('rights').decorateRequest('memory')
   app.addHook('onRequest', (request, reply, done) => {
@@ -127,8 +133,9 @@ function observeRequests(app: FastifyInstance, options: HttpServerOptions): void
   })
 }
 
-function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
+function protectRoutes(app: FastifyInstance, options: HttpServerOptions, admission: AdmissionControl): void {
   const { guard, allowedHosts = [], clock = systemClock, limitMeters = new LimitMeters() } = options
+  const pacer = new InputPacer(app.server, admission.memory, limitMeters)
   const limits = new RequestLimits(clock, limitMeters)
   const handlers = new HandlerQueue(clock, limitMeters)
   limits.limitPipelining(app.server)
@@ -143,6 +150,7 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
   app.addHook('preParsing', (fastifyRequest, _reply, payload, done) => {
     const request = incoming(fastifyRequest)
     request.memory.transfer(ownerOfRequest(request))
+    pacer.setOwner(request.socket, request.memory.owner)
     if (!request.memory.fits(0)) return done(overloadError(request.memory))
     options.onAuthorized?.(request)
     limits.limitBody(fastifyRequest.raw, request)

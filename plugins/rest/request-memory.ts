@@ -16,7 +16,7 @@ export function reserveForRequest(
   socket: Socket,
   response: ServerResponse
 ): Reservation {
-  const memory = resource.reserve(unauthenticatedOwner(`${socket.remoteAddress}:${socket.remotePort}`))
+  const memory = resource.reserve(ownerOfConnection(socket))
   memory.charge(response.req.rawHeaders.reduce((bytes, { length }) => bytes + length, REQUEST_BYTES))
   memory.onEvict(() => socket.destroy())
   const close = () => {
@@ -46,6 +46,11 @@ export function chargeAfterDisconnect(memory: Reservation, disconnected: AbortSi
     disconnected.removeEventListener('abort', keep)
     kept?.close()
   }
+}
+
+/** Returns the owner of a connection's memory before a request has been authorized. */
+export function ownerOfConnection(socket: Socket): Owner {
+  return unauthenticatedOwner(`${socket.remoteAddress}:${socket.remotePort}`)
 }
 
 /** Returns the owner of an authorized request. The context counts only if the route has checked the caller's permission in it. */

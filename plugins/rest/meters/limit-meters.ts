@@ -1,9 +1,9 @@
 import { counter, gauge, type Measurement } from '../../../src/kernel/index.js'
 
-/** The metrics of `RequestLimits` and `HandlerQueue` for one port. */
+/** The metrics of `InputPacer`, `RequestLimits` and `HandlerQueue` for one port. */
 export class LimitMeters {
   /** Number of requests that hit each limit. The keys are metric labels; `strangerBody` is the limit on unauthenticated bodies. */
-  readonly limited = { strangerBody: 0, bodies: 0, pipelining: 0, flood: 0 }
+  readonly limited = { strangerBody: 0, bodies: 0, pipelining: 0, flood: 0, parsing: 0 }
   waiting = 0;
 
   *measurements(port: string): Iterable<Measurement> {

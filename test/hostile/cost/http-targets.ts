@@ -57,6 +57,8 @@ const FIXTURE_VALUES: Readonly<Record<string, string>> = {
 const CONTEXT_NAME = /context$|group$/i
 /** Node.js accepts 16 KiB for the request line and the headers together. */
 const HEAD_FILL_BYTES = 15_000
+/** All routes share the parser, so it is attacked through only two: without credentials, and with them. */
+const PARSER_TARGETS = ['POST /login', 'POST /v1/events']
 const PIPELINED_REQUESTS = 32
 const RESPONSE_TIMEOUT_MS = 30_000
 /** How long to read a response, which may be endless. */
@@ -120,6 +122,33 @@ class HttpTarget implements Target {
         kind: 'flood',
         launch: size => this.#flood(size, large(), size.bytes / MIB, 1)
       })
+    if (PARSER_TARGETS.includes(this.name)) this.attacks.push(...this.#parserFloods())
+  }
+
+  /** A node accepts one connection per event loop iteration, so these floods open all of theirs before they send anything. */
+  *#parserFloods(): Generator<Attack> {
+    const head = this.#encode({ body: ' ' })
+      .toString()
+      .replace(/Content-Length.*/s, '')
+    const inputs = {
+      'simultaneous one-byte chunks': `${head}Transfer-Encoding: chunked\r\n\r\n${'1\r\n \r\n'.repeat(16_000)}0\r\n\r\n`,
+      'simultaneous pipelined requests': this.#encode({}).toString().repeat(500)
+    }
+    for (const [name, input] of Object.entries(inputs))
+      yield {
+        name,
+        kind: 'flood',
+        launch: async ({ calls, durationMs }) => {
+          const client = new Client(this.fixture.server.httpPort)
+          const opened = Array.from({ length: Math.ceil(calls / 16) }, () =>
+            client.open(Buffer.alloc(0), false)
+          )
+          await this.fixture.probe('idle')
+          client.sendToAll(Buffer.from(input))
+          await waitAtMost(durationMs, Promise.all(opened.map(({ responded }) => responded)))
+          return client
+        }
+      }
   }
 
   /** Makes a value of the documented example refer to the fixture. */
@@ -219,6 +248,10 @@ class Client implements Launched {
     socket.on('error', () => {}).write(requests)
     const closed = new Promise(resolve => socket.once('close', resolve)).then(() => respond?.('closed'))
     return { responded, closed }
+  }
+
+  sendToAll(bytes: Buffer): void {
+    for (const socket of this.#sockets) socket.write(bytes)
   }
 
   close(): void {
