@@ -7,6 +7,7 @@ import {
   MalformedMessageError,
   MessageOutline,
   type MessageSchema,
+  overloadError,
   ServerError,
   scanEnvelope,
   validateMessage
@@ -17,6 +18,8 @@ import { InstructionAcks } from './instruction-acks.js'
 const WARNINGS_MAX = 10
 /** Estimated memory of a stream whose call has ended, and that is waiting to be closed. */
 const CLOSING_STREAM_BYTES = 6 * 1024
+/** A message of this size may always wait, so that a client at its memory limit can still unsubscribe and grant permits. */
+const TOLERATED_BYTES = 16 * 1024
 
 /** The server-side state of a client's stream. It is implemented in `src/messaging`. */
 export interface ClientStream {
@@ -75,7 +78,10 @@ export class InstructionStream implements StreamListener {
     this.#acks = new InstructionAcks(flow, fields.outboundAck, nodeName)
   }
 
-  /** Processes one message. An error affects only that message, and the stream stays open. */
+  /**
+   * Processes one message. An error affects only that message, and the stream stays open. The exception is a large message that would have
+   * to wait, and for which the client has no memory left: it throws AXONIQ-1900, which ends the call.
+   */
   onMessage(message: Buffer): void {
     const { schema, fields, isUrgent } = this.options
     let envelope: ReturnType<typeof scanEnvelope>
@@ -84,25 +90,29 @@ export class InstructionStream implements StreamListener {
       envelope = scanEnvelope(message, fields.instructionId)
       checkName('instruction id', envelope.instructionId)
     } catch (error) {
+      this.#requireMemoryFor(message)
       this.#refuse(message, error)
       return
     }
     const { field, start, end, instructionId } = envelope
     const request = message.subarray(start, end)
     if (this.#backlog.length === 0 && isUrgent(field)) this.#receive(field, request, instructionId)
-    else this.#schedule(() => this.#receive(field, request, instructionId))
+    else {
+      this.#requireMemoryFor(message)
+      this.#schedule(() => this.#receive(field, request, instructionId), message.length)
+    }
   }
 
   /** Treats a message that is too large like an invalid one, so that one large result does not fail the handler's other requests. */
-  onOversize(error: Error): OversizeReader {
+  onOversize(error: Error): OversizeReader | undefined {
+    const { memory } = this.options.call
+    if (!memory.tryCharge(MessageOutline.BYTES_MAX)) return undefined
     const outline = new MessageOutline()
     return {
       push: chunk => outline.push(chunk),
       end: () => {
-        const message = outline.finish()
-        if (message !== undefined) this.#refuse(message, new ServerError('AXONIQ-2001', error.message))
-        else
-          this.#schedule(() => this.options.stream.terminate('the client sent an unreadable message', error))
+        memory.release(MessageOutline.BYTES_MAX)
+        this.#refuseOversize(outline.finish(), error)
       }
     }
   }
@@ -114,12 +124,7 @@ export class InstructionStream implements StreamListener {
   /** Closing is sliced too, because one lost connection can end thousands of streams. */
   onCancel(): void {
     // The call's own reservation ends now. Without another, a client could open streams faster than they are closed.
-    const memory = this.options.call.memory.fork()
-    memory.charge(CLOSING_STREAM_BYTES)
-    this.#schedule(() => {
-      memory.close()
-      this.options.stream.close('connection lost')
-    })
+    this.#schedule(() => this.options.stream.close('connection lost'), CLOSING_STREAM_BYTES)
   }
 
   onDrain(): void {
@@ -127,16 +132,35 @@ export class InstructionStream implements StreamListener {
     this.options.stream.resume()
   }
 
+  #requireMemoryFor({ length }: Buffer): void {
+    const { memory } = this.options.call
+    if (length > TOLERATED_BYTES && !memory.fits(length)) throw overloadError(memory, length)
+  }
+
+  #refuseOversize(outline: Buffer | undefined, error: Error): void {
+    if (outline !== undefined) this.#refuse(outline, new ServerError('AXONIQ-2001', error.message))
+    else this.#schedule(() => this.options.stream.terminate('the client sent an unreadable message', error))
+  }
+
   #refuse(message: Buffer, error: unknown): void {
     this.#schedule(() => {
       this.#fail(peekName(message, this.options.fields.instructionId), error)
       this.options.refuse?.(message, error)
-    })
+    }, message.length)
   }
 
-  /** Runs `task` after the earlier tasks of this stream, and stops reading from the client while any are waiting. */
-  #schedule(task: () => void): void {
-    if (this.#backlog.push(task) === 1) this.#runNext()
+  /**
+   * Runs `task` after the earlier tasks of this stream, and stops reading from the client while any are waiting. `heldBytes` are charged until
+   * the task runs, even if the call ends before.
+   */
+  #schedule(task: () => void, heldBytes = 0): void {
+    const memory = this.options.call.memory.fork()
+    memory.charge(heldBytes)
+    this.#backlog.push(() => {
+      memory.close()
+      task()
+    })
+    if (this.#backlog.length === 1) this.#runNext()
     if (this.#backlog.length === 0 || this.#isBacklogged) return
     this.#isBacklogged = true
     this.#pause()

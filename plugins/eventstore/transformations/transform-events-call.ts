@@ -24,6 +24,7 @@ export class TransformEventsCall implements StreamListener {
   readonly #waiting: (ChangeRequest & { readonly bytes: number })[] = []
   #waitingBytes = 0
   #isStoring = false
+  #stored = Promise.resolve()
   /** Whether the client has stopped reading its acknowledgements. */
   #isBlocked = false
   /** Closes the call. Runs once the queued requests have been stored. */
@@ -60,7 +61,12 @@ export class TransformEventsCall implements StreamListener {
 
   onCancel(): void {
     this.options.streams.delete(this)
+    const heldBytes = this.#waitingBytes
     this.#take(this.#waiting.length)
+    // A write in progress holds its requests, whether or not anyone still waits for it.
+    const memory = this.call.memory.fork()
+    memory.charge(heldBytes)
+    void this.#stored.then(() => memory.close())
   }
 
   onDrain(): void {
@@ -75,7 +81,7 @@ export class TransformEventsCall implements StreamListener {
   #work(): void {
     if (this.#isStoring) return
     this.#isStoring = true
-    this.#storeWaiting().catch((error: unknown) => this.fail(error))
+    this.#stored = this.#storeWaiting().catch((error: unknown) => this.fail(error))
   }
 
   async #storeWaiting(): Promise<void> {

@@ -5,7 +5,7 @@ import {
   type ServerInterceptor
 } from '@grpc/grpc-js'
 import type { TransportOptions } from '../transport.js'
-import { GrpcJsCall } from './grpc-js-call.js'
+import { GrpcJsCall, STREAM_WINDOW_BYTES } from './grpc-js-call.js'
 import { takeOverStream } from './internals.js'
 
 type Listener = Parameters<ServerInterceptingCallInterface['start']>[0]
@@ -39,8 +39,6 @@ function takeoverListener(
   }
 }
 
-/** With the HTTP/2 default of 64 KiB, a 2 ms round trip would cap a stream at 32 MB/s. */
-const STREAM_WINDOW_BYTES = 512 * 1024
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
 
 const enlarged = new WeakSet<ServerHttp2Session>()

@@ -22,6 +22,10 @@ import { afterRoundTrip } from './round-trips.js'
 
 /** Estimated memory of an open call in grpc-js and Node.js, excluding its headers. */
 const CALL_BYTES = 8 * 1024
+/** With the HTTP/2 default of 64 KiB, a 2 ms round trip would cap a stream at 32 MB/s. */
+export const STREAM_WINDOW_BYTES = 512 * 1024
+/** A paused call keeps reading until the deframer holds this much, so that a short pause is not charged for a whole window. */
+const HELD_BYTES_MAX = 128 * 1024
 
 /** A grpc-js call that reads and writes its messages directly on the HTTP/2 stream. */
 export class GrpcJsCall implements TransportCall, MessageSink {
@@ -34,7 +38,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   #listener: CallListener | undefined
   #kind: GrpcMethod['kind'] = 'unary'
   #hasEnded = false
-  #isPaused = false
+  #isStreamPaused = false
   #hasResponded = false
 
   constructor(
@@ -72,24 +76,24 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     const { stream } = this.call
     this.#listener = listener
     this.#kind = kind
-    stream.on('data', (chunk: Buffer) => this.#deframer.push(chunk, 0, chunk.length))
+    stream.on('data', (chunk: Buffer) => {
+      this.#deframer.push(chunk, 0, chunk.length)
+      this.#updateFlow()
+    })
     stream.on('end', () => {
       this.#hasEnded = true
       this.#deframer.end()
     })
-    if (!this.#isPaused) stream.resume()
+    stream.resume()
   }
 
   pause(isUnauthenticated?: boolean): void {
-    this.#isPaused = true
     this.#deframer.pause(isUnauthenticated)
-    this.call.stream.pause()
   }
 
   resume(): void {
-    this.#isPaused = false
     this.#deframer.resume()
-    if (!this.#isPaused) this.call.stream.resume()
+    this.#updateFlow()
   }
 
   write(message: Buffer): boolean {
@@ -146,6 +150,16 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   onError(error: Error): void {
     // A lost connection can end a stream in the middle of a message. In that case `onTransportClosed` follows.
     if (!this.isAborted) this.#listener?.onError(error)
+  }
+
+  /** Node.js buffers the input of a paused stream without any event, so the call is charged for its whole window meanwhile. */
+  #updateFlow(): void {
+    const isFull = this.#deframer.heldBytes >= HELD_BYTES_MAX
+    if (isFull === this.#isStreamPaused) return
+    this.#isStreamPaused = isFull
+    this.memory.charge(isFull ? STREAM_WINDOW_BYTES : -STREAM_WINDOW_BYTES)
+    if (isFull) this.call.stream.pause()
+    else this.call.stream.resume()
   }
 
   #respond(): void {

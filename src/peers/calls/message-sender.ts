@@ -87,7 +87,6 @@ export class MessageSender {
   /** Discards the queued messages. */
   close(): void {
     for (const message of this.#waiting ?? []) this.#count(-message.length)
-    this.#count(this.#sentBytes)
     this.#sentBytes = 0
     this.#waiting = undefined
     this.#onDrained = undefined
@@ -117,7 +116,8 @@ export class MessageSender {
       const end = Math.min(this.#sentBytes + FRAGMENT_BYTES_MAX, message.length)
       const fragment = message.length <= FRAGMENT_BYTES_MAX ? message : message.subarray(this.#sentBytes, end)
       this.#credit -= fragment.length + MESSAGE_COST_BYTES
-      this.#count(-fragment.length)
+      // The whole message stays in memory until its last fragment has been sent.
+      if (end === message.length) this.#count(-message.length)
       this.channel.sendMessage(this.id, fragment, end < message.length)
       this.#sentBytes = end < message.length ? end : 0
       if (this.#sentBytes === 0) done++

@@ -15,6 +15,8 @@ const EMPTY: Buffer = Buffer.alloc(0)
  * length-delimited fields of the message inside it, such as its ids. As in protobuf, the last occurrence of a field counts.
  */
 export class MessageOutline {
+  /** The most memory that an outline holds. Each of its buffers may pin a block of Node's 8 KiB pool. */
+  static readonly BYTES_MAX = (2 * KEPT_FIELD_MAX + 2) * 8192
   /** The start of a field that continues in the next chunk. */
   #rest = EMPTY
   #skippedBytes = 0

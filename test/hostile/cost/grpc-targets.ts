@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import type { DescField, DescMethod } from '@bufbuild/protobuf'
 import { requestBytesMaxOf } from '../../../plugins/grpc/request-size.js'
+import { wrapMessage } from '../../../src/wire/index.js'
 import { GRPC_CASES } from '../../compat/least-role/grpc-cases.js'
 import {
   endStream,
@@ -60,6 +61,12 @@ const PARTIAL_WINDOW_BYTES = {
   // The last few bytes of a message keep all of it in memory.
   'almost read calls': LARGE_PAYLOAD_BYTES
 }
+
+/** The start of a message of 8 MiB, with fields that a node may want to keep for its error response. */
+const OVERSIZE_START = Buffer.concat([
+  Buffer.of(0, 0, 0x80, 0, 0),
+  ...Array.from({ length: 15 }, (_, i) => wrapMessage(i + 1, Buffer.alloc(4096, 'a')))
+])
 
 /** Returns the number of calls or messages in a flood. */
 type Count = (size: FloodSize) => number
@@ -177,6 +184,18 @@ class GrpcTarget implements Target {
       }
     }
     if (this.#method.methodKind === 'unary' || this.#method.methodKind === 'client_streaming') return
+    if (this.#method.methodKind === 'bidi_streaming') {
+      yield flood(
+        'incomplete oversize messages',
+        ({ bytes }) => bytes / OVERSIZE_START.length,
+        () => OVERSIZE_START
+      )
+      yield flood(
+        'messages with a trailing byte',
+        ({ calls }) => calls,
+        request => Buffer.concat([grpcMessage(padded(request, 2 * frameBytesMax - 1024)), Buffer.of(0)])
+      )
+    }
     for (const [name, windowBytes] of Object.entries(PARTIAL_WINDOW_BYTES))
       yield {
         name,

@@ -86,6 +86,7 @@ t.test('a paused call applies backpressure to its client and loses no messages',
   await new Promise(resolve => setTimeout(resolve, 200))
   t.equal(take.calls[0]?.messages.length, 0, 'no message is delivered while the call is paused')
   t.ok(accepted < 1000, `the client was able to send ${accepted} of ${total}`)
+  await eventually(() => take.calls[0]!.call.memory.amount > 500_000, 'the buffered window is charged')
   take.calls[0]?.call.resume()
   t.match(await responded, { status: '0' })
   t.equal(take.calls[0]?.messages.length, total)

@@ -8,38 +8,43 @@ import { smallAdmission } from '../../support/admission.js'
 
 const FIELDS = { subscribe: 1, response: 4 }
 
+function setUp() {
+  const clock = new ManualClock()
+  const scheduler = new FairScheduler(clock)
+  const { memory } = smallAdmission()
+  const events: string[] = []
+  const open = (context: string, name: string) => {
+    const note = (what: string) => () => events.push(`${name} ${what}`)
+    const stream = new InstructionStream({
+      call: {
+        context,
+        memory: memory.reserve({ context, caller: name, client: name }),
+        pause: note('paused'),
+        resume: note('resumed')
+      } as unknown as StreamCall,
+      stream: { clientId: name, resume: () => {}, close: note('closed'), terminate: note('terminated') },
+      schema: messageSchema('command.CommandProviderOutbound'),
+      fields: { ack: 5, instructionId: 6, outboundAck: 1 },
+      nodeName: 'node',
+      log: silentLogger,
+      sender: 'handler',
+      scheduler,
+      isUrgent: field => field === FIELDS.response,
+      process: field => {
+        note(field === FIELDS.subscribe ? 'subscribed' : 'responded')()
+        if (field === FIELDS.subscribe) clock.advance(10)
+        return true
+      }
+    })
+    return { stream, send: (field: number) => stream.onMessage(wrapMessage(field, Buffer.alloc(0))) }
+  }
+  return { scheduler, memory, events, open }
+}
+
 t.test(
   'costly instructions are spread over turns, in order per stream, and the contexts take turns',
   async t => {
-    const clock = new ManualClock()
-    const scheduler = new FairScheduler(clock)
-    const { memory } = smallAdmission()
-    const events: string[] = []
-    const open = (context: string, name: string) => {
-      const note = (what: string) => () => events.push(`${name} ${what}`)
-      const stream = new InstructionStream({
-        call: {
-          context,
-          memory: memory.reserve({ context, caller: name, client: name }),
-          pause: note('paused'),
-          resume: note('resumed')
-        } as unknown as StreamCall,
-        stream: { clientId: name, resume: () => {}, close: note('closed'), terminate: note('terminated') },
-        schema: messageSchema('command.CommandProviderOutbound'),
-        fields: { ack: 5, instructionId: 6, outboundAck: 1 },
-        nodeName: 'node',
-        log: silentLogger,
-        sender: 'handler',
-        scheduler,
-        isUrgent: field => field === FIELDS.response,
-        process: field => {
-          note(field === FIELDS.subscribe ? 'subscribed' : 'responded')()
-          if (field === FIELDS.subscribe) clock.advance(10)
-          return true
-        }
-      })
-      return { stream, send: (field: number) => stream.onMessage(wrapMessage(field, Buffer.alloc(0))) }
-    }
+    const { scheduler, memory, events, open } = setUp()
     const noisy = ['n1', 'n2', 'n3'].map(name => open('noisy', name))
     for (const { send } of noisy) send(FIELDS.subscribe)
     open('quiet', 'q').send(FIELDS.subscribe)
@@ -61,3 +66,31 @@ t.test(
     t.equal(memory.node.used, 0)
   }
 )
+
+t.test(
+  'a message that waits for the scheduler is charged, and fails its call if it does not fit',
+  async t => {
+    for (const field of [FIELDS.subscribe, 15]) {
+      const { scheduler, memory, open } = setUp()
+      open('noisy', 'busy').send(FIELDS.subscribe)
+      // As a subscription, these bytes are invalid, so that it is the refusal that waits.
+      const large = wrapMessage(field, Buffer.alloc(300_000))
+      open('noisy', 'n').stream.onMessage(large)
+      t.equal(memory.used, large.length)
+      t.throws(() => open('noisy', 'n').stream.onMessage(large), { code: 'AXONIQ-1900' })
+      scheduler.flush()
+      t.equal(memory.used, 0)
+    }
+  }
+)
+
+t.test('the outline of an oversize message is charged while the message arrives', async t => {
+  const { scheduler, memory, open } = setUp()
+  const readers = Array.from({ length: 3 }, () =>
+    open('noisy', 'n').stream.onOversize(new Error('too large'))
+  )
+  t.same(readers.map(Boolean), [true, true, false])
+  for (const reader of readers) reader?.end()
+  scheduler.flush()
+  t.equal(memory.used, 0)
+})

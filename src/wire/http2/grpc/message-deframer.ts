@@ -24,6 +24,8 @@ const PREFIX_BYTES = 5
 const COMPRESSED_FLAG = 1
 /** Small chunks are coalesced up to this size, because each Buffer object has hundreds of bytes of overhead. */
 const JOINED_BYTES_MAX = 8 * 1024
+/** Freeing this little is not worth a copy. */
+const SLACK_BYTES_MAX = 1024
 /** A call may always buffer this much, so that a long-lived stream does not fail because TCP happened to split a small message. */
 const TOLERATED_BYTES = 16 * 1024
 /** Counts decompressed bytes. One read from a socket can expand a thousandfold. All calls share this, as they share the event loop. */
@@ -130,7 +132,7 @@ export class MessageDeframer {
     let joined = this.#joined
     let start = last.byteOffset
     if (joined?.buffer !== last.buffer || start + length > joined.length) {
-      joined = Buffer.allocUnsafeSlow(length * 2)
+      joined = Buffer.allocUnsafeSlow(Math.min(2 * length, JOINED_BYTES_MAX))
       start = 0
       last.copy(joined)
       this.#joined = joined
@@ -187,7 +189,17 @@ export class MessageDeframer {
       if (end === bytes.length) this.#chunks.shift()
       else this.#chunks[0] = bytes.subarray(end)
     }
-    if (this.#chunks.length === 0) this.#joined = undefined
+    this.#dropConsumedBuffers()
+  }
+
+  /** Only undelivered bytes are charged, so a few of them must not pin the buffers of earlier messages. */
+  #dropConsumedBuffers(): void {
+    const first = this.#chunks[0]
+    if (first !== undefined && first.buffer.byteLength > 2 * first.length + SLACK_BYTES_MAX) {
+      this.#chunks[0] = Buffer.allocUnsafeSlow(first.length)
+      this.#chunks[0].set(first)
+    }
+    if (this.#joined?.buffer !== this.#chunks.at(-1)?.buffer) this.#joined = undefined
   }
 
   /** Returns the next message, or its prefix, as one buffer. Copies only if the bytes span several chunks. */

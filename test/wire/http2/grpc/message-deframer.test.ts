@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { unlimitedReservation } from '../../../../src/kernel/index.js'
 import { type GrpcStatusError, MessageDeframer } from '../../../../src/wire/http2/index.js'
+import { liveBytes } from '../../../support/live-memory.js'
 
 class Sink {
   readonly messages: Buffer[] = []
@@ -177,4 +178,22 @@ t.test('an incomplete message does not pin the read buffer', async t => {
     deframer.push(bytes, length, bytes.length)
     t.ok(sink.messages[0]?.equals(message), `${length} bytes`)
   }
+})
+
+t.test('the first byte of the next message does not pin the buffers of the previous one', async t => {
+  const bytes = Buffer.concat([frame(Buffer.alloc(24_500)), Buffer.of(0)])
+  const sink = { onMessage() {}, onComplete() {}, onError() {} }
+  const memory = unlimitedReservation()
+  const before = await liveBytes()
+  const deframers = Array.from({ length: 1000 }, () => {
+    const deframer = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity', memory)
+    for (const [from, to] of [
+      [0, 10],
+      [10, 8190],
+      [8190, bytes.length]
+    ] as const)
+      deframer.push(bytes, from, to)
+    return deframer
+  })
+  t.ok((await liveBytes()) - before < 4096 * deframers.length)
 })
