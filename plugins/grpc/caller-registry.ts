@@ -1,11 +1,12 @@
 import type { Socket } from 'node:net'
 import type { Owner } from '../../src/kernel/index.js'
-import type { ConnectionShares } from '../../src/wire/index.js'
+import { type ConnectionShares, unauthenticatedOwner } from '../../src/wire/index.js'
 
 interface Caller {
   readonly socket: Socket
   readonly certificate: string | undefined
-  isAuthenticated: boolean
+  /** The owner of the latest call that has passed access control. */
+  owner: Owner | undefined
   /** Whether the connection has been charged to an owner; see `ConnectionShares`. */
   isClaimed: boolean
 }
@@ -22,7 +23,7 @@ export class CallerRegistry {
    */
   add(peer: string, socket: Socket, certificate: string | undefined): boolean {
     if (this.#byPeer.has(peer)) return false
-    this.#byPeer.set(peer, { socket, certificate, isAuthenticated: false, isClaimed: false })
+    this.#byPeer.set(peer, { socket, certificate, owner: undefined, isClaimed: false })
     socket.once('close', () => this.#byPeer.delete(peer))
     return true
   }
@@ -33,14 +34,20 @@ export class CallerRegistry {
   }
 
   isUnauthenticated(peer: string): boolean {
-    return this.#byPeer.get(peer)?.isAuthenticated === false
+    const caller = this.#byPeer.get(peer)
+    return caller !== undefined && caller.owner === undefined
+  }
+
+  /** Returns who is charged for the connection's own buffers. */
+  ownerOf(peer: string): Owner {
+    return this.#byPeer.get(peer)?.owner ?? unauthenticatedOwner(peer)
   }
 
   /** Records that a call on the connection `owner.client` has passed access control. */
   markAuthenticated(owner: Owner): void {
     const caller = this.#byPeer.get(owner.client)
     if (caller === undefined) return
-    caller.isAuthenticated = true
+    caller.owner = owner
     caller.isClaimed ||= this.shares.claim(caller.socket, owner)
   }
 }

@@ -54,6 +54,7 @@ export class GrpcServer {
       clock: options.clock ?? systemClock,
       memory: admission.memory,
       isUnauthenticated: (peer: string) => access !== undefined && this.#callers.isUnauthenticated(peer),
+      ownerOf: (peer: string) => this.#callers.ownerOf(peer),
       sessionCheckMs: options.sessionCheckMs ?? SESSION_CHECK_MS,
       serve: createCallDispatcher(this.methods, { ...options, callers: this.#callers })
     }

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import type { Clock, Logger, Measurement, SharedResource } from '../../src/kernel/index.js'
+import type { Clock, Logger, Measurement, Owner, SharedResource } from '../../src/kernel/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
 
 /** An HTTP/2 and gRPC implementation that serves accepted connections. */
@@ -19,6 +19,8 @@ export interface TransportOptions {
   readonly serve: (path: string, call: TransportCall) => boolean
   /** Returns true if access control is enabled and no call on this connection has been authorized yet. */
   readonly isUnauthenticated: (peer: string) => boolean
+  /** Returns who is charged for the buffers of this connection. */
+  readonly ownerOf: (peer: string) => Owner
   /** Idle time before a keepalive ping. 0 disables keepalive. */
   readonly keepAliveMs: number
   readonly keepAliveTimeoutMs: number

@@ -76,7 +76,7 @@ export class InputPacer {
       this.#budget.run(() => {
         memory.close()
         startTurn()
-      })
+      }, memory.owner.context)
     )
   }
 }

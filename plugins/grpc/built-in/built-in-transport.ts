@@ -1,10 +1,11 @@
 import type { Duplex } from 'node:stream'
-import { counter, gauge, type Measurement, TickBudget, type Timer } from '../../../src/kernel/index.js'
+import { counter, gauge, type Measurement, type Timer } from '../../../src/kernel/index.js'
 import { BufferPool, DEFAULT_LIMITS, type GrpcCall, Http2Counters } from '../../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
 import { FlushScheduler } from './flush-scheduler.js'
-import { READ_MS_MAX, SocketConnection, type SocketConnectionOptions } from './socket-connection.js'
+import { ReadBudget } from './read-budget.js'
+import { SocketConnection, type SocketConnectionOptions } from './socket-connection.js'
 import { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 /** Interval at which deadlines and keepalive are checked. */
@@ -26,7 +27,7 @@ export class BuiltInTransport implements Transport {
       buffers: new BufferPool(),
       flushScheduler: new FlushScheduler(),
       throttle: new UnauthenticatedThrottle(),
-      readBudget: new TickBudget(READ_MS_MAX),
+      readBudget: new ReadBudget(),
       nowMs: () => clock.monotonicMs(),
       // A client that never sends a preface gets the same timeout as a client that stops responding to keepalive pings.
       prefaceTimeoutMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,

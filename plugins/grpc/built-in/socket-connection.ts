@@ -1,16 +1,17 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Logger, TickBudget } from '../../../src/kernel/index.js'
+import type { Logger, Owner, Reservation } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
 import type { FlushScheduler } from './flush-scheduler.js'
+import { type ReadBudget, TURN_MS } from './read-budget.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 export interface SocketConnectionOptions extends GrpcOptions {
   readonly log: Logger
   readonly flushScheduler: FlushScheduler
   readonly throttle: UnauthenticatedThrottle
-  /** The time spent on reading, in milliseconds. It is shared by all connections. */
-  readonly readBudget: TickBudget
+  readonly readBudget: ReadBudget
+  readonly ownerOf: (peer: string) => Owner
   readonly isUnauthenticated: (peer: string) => boolean
 }
 
@@ -18,23 +19,25 @@ export interface SocketConnectionOptions extends GrpcOptions {
 const CLOSING_MS = 1000
 /** Unauthenticated input is processed in slices of this size. The first slice is never throttled, so that a client can authenticate. */
 const SLICE_BYTES = 2048
-/** The time for reading from all connections in one event loop iteration. */
-export const READ_MS_MAX = 10
-/** Once that time is used up, a connection still gets this much for a new chunk, so that light clients do not wait for heavy ones. */
-const TURN_MS = 2
-/** Shorter reads are not counted, because counting the first read of an iteration schedules a task. */
-const NEGLIGIBLE_MS = 0.25
 /** A chunk of this size means that more input is waiting. Unless the socket is paused, Node.js reads up to 32 of them at once. */
 const FULL_CHUNK_BYTES = 16 * 1024
+/** A paused socket may still complete one read. */
+const READ_BYTES_MAX = 64 * 1024
+/** The minimum charge for a chunk that waits. It also limits their number. */
+const CHUNK_BYTES_MIN = 1024
 
 /** Binds a `GrpcConnection` to its TCP or TLS socket. */
 export class SocketConnection implements ByteSink {
   readonly #grpc: GrpcConnection
   readonly #sent = () => this.#grpc.http2.onWriteComplete()
+  /** The charge for unprocessed input. It exists while the connection waits for the read budget or the throttle. */
+  #inputMemory: Reservation | undefined
+  /** The charge for output that the socket had not accepted at the last tick. */
+  #outputMemory: Reservation | undefined
   #endedMs: number | undefined
   #unauthenticatedBytes = 0
   /** Resumes processing the input that was held back by the throttle. */
-  #resumeReading = () => {}
+  #resumeReading: (() => void) | undefined
 
   constructor(
     private readonly socket: Duplex,
@@ -45,7 +48,9 @@ export class SocketConnection implements ByteSink {
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('error', () => {})
     socket.on('close', () => {
-      options.throttle.waiting.delete(this.#resumeReading)
+      if (this.#resumeReading && options.throttle.waiting.delete(this.#resumeReading))
+        this.#inputMemory?.close()
+      this.#outputMemory?.close()
       // A client may close its socket right after its last responses, which must still be delivered.
       this.#grpc.http2.afterInput(() => this.#grpc.http2.onSocketClosed())
     })
@@ -74,27 +79,38 @@ export class SocketConnection implements ByteSink {
 
   tick(nowMs: number): void {
     this.#grpc.tick(nowMs)
+    this.#chargeOutput()
     if (!this.#grpc.http2.isClosed) return
     this.#endedMs ??= nowMs
     if (nowMs - this.#endedMs > CLOSING_MS) this.socket.destroy()
   }
 
   #read(chunk: Buffer): void {
-    if (this.options.isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
+    const { readBudget, isUnauthenticated } = this.options
+    if (this.socket.destroyed && this.#grpc.http2.isClosed) return
+    if (this.#inputMemory !== undefined || readBudget.allowanceMs === 0) {
+      this.#grpc.http2.enqueue(chunk)
+      this.#waitForTurn(chunk)
+    } else if (isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
     else this.#readAuthenticated(chunk)
   }
 
   /** One chunk can start hundreds of calls. If they take too long, the connection waits for its turns in later iterations. */
   #readAuthenticated(chunk: Buffer): void {
     const { readBudget } = this.options
-    const isDone = this.#receive(chunk, readBudget.isExhausted ? TURN_MS : READ_MS_MAX, readBudget)
-    if (isDone && (chunk.length < FULL_CHUNK_BYTES || !readBudget.isExhausted)) return
-    this.socket.pause()
-    const takeTurn = () => {
-      if (this.#receive(undefined, TURN_MS, readBudget)) this.socket.resume()
-      else readBudget.run(takeTurn)
-    }
-    readBudget.run(takeTurn)
+    const isDone = this.#receive(chunk, readBudget.allowanceMs)
+    if (!isDone || (chunk.length >= FULL_CHUNK_BYTES && readBudget.isExhausted)) this.#waitForTurn(chunk)
+  }
+
+  /** The socket keeps flowing while little input waits, so that thousands of light clients are not each charged for a full read. */
+  #waitForTurn(chunk: Buffer): void {
+    const isWaiting = this.#inputMemory !== undefined
+    const memory = this.#chargeInput(chunk)
+    if (memory.amount >= FULL_CHUNK_BYTES) this.#pause(memory)
+    if (isWaiting) return
+    const queueTurn = () => this.options.readBudget.run(takeTurn, memory.owner.context)
+    const takeTurn = () => (this.#receive(undefined, TURN_MS) ? this.#endWait() : queueTurn())
+    queueTurn()
   }
 
   #readUnauthenticated(chunk: Buffer): void {
@@ -114,17 +130,56 @@ export class SocketConnection implements ByteSink {
   }
 
   #waitForThrottle(rest: Buffer): void {
-    this.socket.pause()
+    this.#pause(this.#chargeInput(rest))
     this.#resumeReading = () => {
       // It is safe to resume first. The socket emits no data until this function returns, and `#readUnauthenticated` can pause it again.
-      this.socket.resume()
+      this.#endWait()
+      this.#resumeReading = undefined
       this.#readUnauthenticated(rest)
     }
     this.options.throttle.waiting.add(this.#resumeReading)
   }
 
-  /** Processes a chunk, or else the rest of the last one, for about `sliceMs`. Charges the time, and returns whether it has finished. */
-  #receive(chunk: Buffer | undefined, sliceMs: number, budget: { spend(ms: number): void }): boolean {
+  #chargeInput(chunk: Buffer): Reservation {
+    this.#inputMemory ??= this.#reserve()
+    this.#inputMemory.charge(Math.max(CHUNK_BYTES_MIN, chunk.buffer.byteLength))
+    return this.#inputMemory
+  }
+
+  #pause(memory: Reservation): void {
+    this.socket.pause()
+    memory.charge(READ_BYTES_MAX)
+  }
+
+  #endWait(): void {
+    this.#inputMemory?.close()
+    this.#inputMemory = undefined
+    this.socket.resume()
+  }
+
+  /** Nearly all writes complete at once, so the rest is charged once per tick instead of for each write. */
+  #chargeOutput(): void {
+    const { pendingWriteBytes } = this.#grpc.http2
+    if (pendingWriteBytes === (this.#outputMemory?.amount ?? 0)) return
+    this.#outputMemory?.close()
+    this.#outputMemory = pendingWriteBytes === 0 ? undefined : this.#reserve()
+    this.#outputMemory?.charge(pendingWriteBytes)
+  }
+
+  #reserve(): Reservation {
+    const memory = this.options.memory.reserve(this.options.ownerOf(this.#grpc.peer))
+    memory.onEvict(() => this.#destroy())
+    return memory
+  }
+
+  /** Reading empties the buffer of the socket, which may stay in a queue until its turn. */
+  #destroy(): void {
+    this.#grpc.http2.onSocketClosed()
+    this.socket.destroy().read()
+  }
+
+  /** Processes a chunk, or else the input that waits, for about `sliceMs`. Charges the time, and returns whether it has finished. */
+  #receive(chunk: Buffer | undefined, sliceMs: number, throttle?: UnauthenticatedThrottle): boolean {
     const { http2 } = this.#grpc
     const startMs = this.options.nowMs()
     try {
@@ -135,12 +190,12 @@ export class SocketConnection implements ByteSink {
         { err: error },
         'unexpected error while reading from a client; closing the connection'
       )
-      http2.onSocketClosed()
-      this.socket.destroy()
+      this.#destroy()
       return true
     } finally {
       const elapsedMs = this.options.nowMs() - startMs
-      if (elapsedMs > (budget === this.options.readBudget ? NEGLIGIBLE_MS : 0)) budget.spend(elapsedMs)
+      this.options.readBudget.spend(elapsedMs)
+      throttle?.spend(elapsedMs)
     }
   }
 }

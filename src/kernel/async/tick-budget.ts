@@ -5,13 +5,19 @@ import { type Clock, systemClock } from '../clock.js'
  * unit of work is up to the caller. The caller must also bound the number of waiting tasks.
  */
 export class TickBudget {
-  readonly #waiting = new Set<() => void>()
+  /** The waiting tasks by lane, with the next lane first. */
+  readonly #lanes = new Map<string, Set<() => void>>()
   #spent = 0
 
   constructor(
     private readonly perIterationMax: number,
     private readonly clock: Pick<Clock, 'defer'> = systemClock
   ) {}
+
+  /** The amount of work in this iteration so far. */
+  get spent(): number {
+    return this.#spent
+  }
 
   get isExhausted(): boolean {
     return this.#spent >= this.perIterationMax
@@ -23,18 +29,25 @@ export class TickBudget {
     this.#spent += amount
   }
 
-  /** Runs a task now, or in a later iteration if this one is exhausted. Tasks run in order, and should `spend` what they use. */
-  run(task: () => void): void {
-    if (this.isExhausted) this.#waiting.add(task)
+  /**
+   * Runs a task now, or in a later iteration if this one is exhausted. Tasks should `spend` what they use. Those of one lane, such as a
+   * context, run in order, and the lanes take turns.
+   */
+  run(task: () => void, lane = ''): void {
+    if (this.isExhausted) this.#lanes.set(lane, (this.#lanes.get(lane) ?? new Set()).add(task))
     else task()
   }
 
   #runWaiting(): void {
     this.#spent = 0
-    for (const task of this.#waiting) {
+    // A lane that is set again moves to the end, where this loop visits it again.
+    for (const [lane, tasks] of this.#lanes) {
       if (this.isExhausted) return
-      this.#waiting.delete(task)
-      task()
+      const [task] = tasks
+      tasks.delete(task!)
+      this.#lanes.delete(lane)
+      if (tasks.size > 0) this.#lanes.set(lane, tasks)
+      task!()
     }
   }
 }

@@ -49,7 +49,7 @@ export class Http2Connection {
   #tasks: (() => void)[] = []
   #pingQueuedAt = -1
   #isDrained = false
-  /** The tasks of `afterInput`. Undefined unless `receive` has been interrupted. */
+  /** The tasks of `afterInput`. Undefined unless input is waiting for `proceed`. */
   #afterInput: (() => void)[] | undefined
 
   constructor(
@@ -75,6 +75,11 @@ export class Http2Connection {
     return this.#streams.streams.size
   }
 
+  /** The memory of the writes that the sink has not completed. No stream is charged for it. */
+  get pendingWriteBytes(): number {
+    return this.#output.heldBytes
+  }
+
   /** Closes the connection with ENHANCE_YOUR_CALM to free its memory. */
   #evict(): void {
     const message = 'open calls and unread responses use too much memory'
@@ -83,7 +88,7 @@ export class Http2Connection {
 
   /**
    * Processes bytes read from the socket. On a protocol violation, sends GOAWAY and closes the connection. Returns false if it has stopped
-   * because `nowMs` reached `untilMs`. In that case, call `proceed` until it returns true, before you pass further bytes.
+   * because `nowMs` reached `untilMs`. In that case, call `proceed` until it returns true, and pass further bytes to `enqueue`.
    */
   receive(chunk: Buffer, untilMs = Number.POSITIVE_INFINITY): boolean {
     if (this.#isClosed) return true
@@ -91,7 +96,15 @@ export class Http2Connection {
     return this.proceed(untilMs)
   }
 
-  /** Continues an interrupted `receive`, with at least one frame. */
+  /** Adds bytes to the input that waits for `proceed`. This copies the earlier input, so the caller must limit how often it happens. */
+  enqueue(chunk: Buffer): void {
+    if (this.#isClosed) return
+    this.#liveness.hasReceived = true
+    this.#reader.push(chunk)
+    this.#afterInput ??= []
+  }
+
+  /** Continues after `enqueue` or an interrupted `receive`, with at least one frame. */
   proceed(untilMs: number): boolean {
     this.#liveness.hasReceived = true
     const reader = this.#reader
@@ -113,7 +126,7 @@ export class Http2Connection {
     return true
   }
 
-  /** Runs `task` now or, if `receive` has been interrupted, once the rest of its bytes have been processed. */
+  /** Runs `task` now or, if input is waiting for `proceed`, once it has been processed. */
   afterInput(task: () => void): void {
     if (this.#afterInput === undefined) task()
     else this.#afterInput.push(task)
@@ -133,6 +146,7 @@ export class Http2Connection {
   /** Reports that the socket has closed. All open streams are aborted. */
   onSocketClosed(): void {
     this.#isClosed = true
+    this.#reader.releaseChunk()
     this.#streams.end()
   }
 

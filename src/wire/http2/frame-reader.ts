@@ -37,9 +37,10 @@ export class FrameReader implements Frame {
   #partialBytes = 0
   #hasPreface = false
 
-  /** Supplies the next chunk of input. Call `next` until it returns false before supplying another. */
+  /** Supplies the next chunk of input. If some of the previous chunk is unread, both are copied. */
   push(chunk: Buffer): void {
-    this.#chunk = chunk
+    const hasRest = this.#at < this.#chunk.length
+    this.#chunk = hasRest ? Buffer.concat([this.#chunk.subarray(this.#at), chunk]) : chunk
     this.#at = 0
   }
 
@@ -57,7 +58,7 @@ export class FrameReader implements Frame {
       }
       this.#startPartial(end - start)
     } else if (rest > 0) this.#startPartial(FRAME_HEADER_BYTES)
-    else this.#releaseChunk()
+    else this.releaseChunk()
     return false
   }
 
@@ -87,12 +88,12 @@ export class FrameReader implements Frame {
     this.#partialBytes += copied
     this.#at += copied
     if (this.#partialBytes === partial.length) return true
-    this.#releaseChunk()
+    this.releaseChunk()
     return false
   }
 
   /** Drops the reference to the last chunk. The chunk may be large, and the connection may now be idle for a long time. */
-  #releaseChunk(): void {
+  releaseChunk(): void {
     this.#chunk = EMPTY
     this.#at = 0
     this.bytes = EMPTY

@@ -29,7 +29,9 @@ export interface ByteSink {
 }
 
 /** If earlier writes are still pending, output below this size is copied. The large pooled buffer can then be released immediately. */
-const SMALL_BYTES = 4096
+const SMALL_BYTES = BUFFER_BYTES / 2
+/** Estimated memory of a pending write, excluding its buffer. */
+const WRITE_BYTES = 256
 
 /** Buffers the frames produced in one event loop iteration, so that they are sent in a single write. */
 export class FrameWriter {
@@ -37,6 +39,8 @@ export class FrameWriter {
   bytes: Buffer = EMPTY
   /** Number of writes to the sink so far. */
   writes = 0
+  /** The memory of the writes that the sink has not completed. */
+  heldBytes = 0
   #length = 0
   /** Offset of the last frame if it is a DATA frame that can be extended, otherwise -1. That frame belongs to stream `#dataStreamId`. */
   #dataAt = -1
@@ -116,6 +120,7 @@ export class FrameWriter {
   sent(): void {
     const buffer = this.#written.shift()
     this.#writtenBytes -= this.#writtenLengths.shift() ?? 0
+    if (buffer !== undefined) this.heldBytes -= buffer.length + WRITE_BYTES
     if (buffer?.length === BUFFER_BYTES) this.pool.release(buffer)
   }
 
@@ -137,6 +142,7 @@ export class FrameWriter {
     this.#dataAt = -1
     this.writes++
     this.#writtenBytes += length
+    this.heldBytes += buffer.length + WRITE_BYTES
     this.#written.push(buffer)
     this.#writtenLengths.push(length)
     this.sink.write(buffer.subarray(0, length))

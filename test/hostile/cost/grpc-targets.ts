@@ -123,7 +123,8 @@ class GrpcTarget implements Target {
       ...this.#transactions(),
       ...this.#callFloods(),
       ...this.#sparseFloods(),
-      ...this.#messageFloods()
+      ...this.#messageFloods(),
+      ...this.#connectionFloods()
     ]
   }
 
@@ -234,6 +235,24 @@ class GrpcTarget implements Target {
         request => grpcMessage(padded(request, frameBytesMax)).subarray(0, frameBytesMax),
         0
       )
+  }
+
+  /** Opens many connections, and then fills all of them with tiny messages at once. This attacks the transport, so one method is enough. */
+  *#connectionFloods(): Generator<Attack> {
+    if (this.name !== 'command.CommandService/OpenStream') return
+    const responses = Buffer.concat(Array(140).fill(grpcMessage(wrapMessage(4, Buffer.alloc(0)))))
+    const input = Buffer.concat(Array(64).fill(frame(frameTypes.data, 0, 1, responses)))
+    yield {
+      name: 'simultaneous input on many connections',
+      kind: 'flood',
+      launch: async ({ calls }) => {
+        const client = await this.#connect(Math.ceil(calls / 16), 0)
+        for (const index of client.connections.keys()) client.open(index)
+        await this.fixture.probe('idle')
+        for (const connection of client.connections) connection.send(input)
+        return client
+      }
+    }
   }
 
   /** Returns a function that creates the request of the call with a given number. */

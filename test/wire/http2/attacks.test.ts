@@ -183,7 +183,7 @@ t.test('unread responses apply backpressure once the client is at its memory lim
   }
   const hoarder = new FakeSocket(handler, shared).sendPreface()
   for (let index = 0; index < 6; index++) hoarder.send(open(index))
-  t.strictSame(responses, [true, true, true, true, true, false])
+  t.strictSame(responses, [true, true, true, true, false, false])
   const other = new FakeSocket(bodyHandler, { ...shared, owner: testOwner('other') }).sendPreface()
   other.frames()
   other.send(frame(1, 5, 1, postRequest))

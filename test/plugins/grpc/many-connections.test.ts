@@ -1,0 +1,98 @@
+import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { BuiltInTransport } from '../../../plugins/grpc/built-in/built-in-transport.js'
+import { ManualClock } from '../../../src/kernel/index.js'
+import { PREFACE } from '../../../src/wire/http2/protocol.js'
+import { frame, grpcHeaders, headerBlock } from '../../hostile/support/raw-connection.js'
+import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
+import { defaults, eventually } from './fixture.js'
+
+const GREETING = Buffer.concat([PREFACE, frame(4, 0, 0, Buffer.alloc(0))])
+const FILLER = frame(0xfa, 0, 0, Buffer.alloc(16_384))
+const call = (path: string, id = 1) =>
+  frame(1, 4, id, headerBlock({ ':method': 'POST', ':scheme': 'http', ':path': path, ...grpcHeaders }))
+
+/** Starts a transport on which each call takes `callMs` of simulated time. A connection's address is the name of its context. */
+function start(t: Test, { callMs = 1, memoryBytesMax = 256 * MIB, isUnauthenticated = false } = {}) {
+  const clock = new ManualClock()
+  const { memory } = smallAdmission(memoryBytesMax)
+  const served: string[] = []
+  const options = {
+    ...defaults,
+    clock,
+    memory,
+    sessionCheckMs: 60_000,
+    isUnauthenticated: () => isUnauthenticated,
+    ownerOf: (peer: string) => testOwner(peer, peer.split(':')[0]),
+    serve(path: string) {
+      served.push(path)
+      clock.advance(callMs)
+      return false
+    }
+  }
+  const transport = new BuiltInTransport(options)
+  t.teardown(() => transport.destroy())
+  async function open(remoteAddress: string, length: number, isReading = true) {
+    const sockets = Array.from({ length }, (_, remotePort) => {
+      const socket = new Duplex({ read() {}, write: (_bytes, _encoding, done) => isReading && done() })
+      transport.accept(Object.assign(socket, { remoteAddress, remotePort }))
+      socket.push(GREETING)
+      return socket
+    })
+    await setImmediate()
+    return sockets
+  }
+  return { clock, memory, served, open }
+}
+
+for (const callMs of [0.125, 1])
+  for (const isUnauthenticated of [false, true])
+    t.test(
+      `simultaneous input is spread out, and contexts take turns (${callMs} ms, unauthenticated: ${isUnauthenticated})`,
+      async t => {
+        const { memory, served, open } = start(t, { callMs, isUnauthenticated })
+        const noisy = await open('noisy', 900)
+        const [quiet] = await open('quiet', 1)
+        for (const socket of noisy) socket.push(call('/noisy'))
+        quiet!.push(call('/first'))
+        quiet!.push(call('/second', 3))
+        quiet!.destroy()
+        t.ok(served.length * callMs < 100, `${served.length} calls in one iteration`)
+        await eventually(
+          () => served.length === 902,
+          'all calls are served, even those of a closed connection'
+        )
+        t.same(
+          served.slice(0, 500).filter(path => path !== '/noisy'),
+          ['/first', '/second']
+        )
+        await eventually(() => memory.used === 0, 'the memory is released')
+      }
+    )
+
+for (const isUnauthenticated of [false, true])
+  t.test(
+    `input that waits is charged, and can be evicted (unauthenticated: ${isUnauthenticated})`,
+    async t => {
+      const { memory, open } = start(t, { memoryBytesMax: MIB, isUnauthenticated })
+      const sockets = await open('noisy', 45)
+      for (const socket of sockets) socket.push(Buffer.concat([call('/noisy'), FILLER]))
+      await setImmediate()
+      t.ok(sockets.some(({ destroyed }) => destroyed))
+      for (const socket of sockets) socket.destroy()
+      await eventually(() => memory.used === 0, 'the memory is released')
+    }
+  )
+
+t.test('output that a socket does not accept is charged, and can be evicted', async t => {
+  const { clock, memory, open } = start(t, { memoryBytesMax: MIB })
+  const stuck = await open('noisy', 50, false)
+  const [reader] = await open('noisy', 1)
+  clock.advance(100)
+  await setImmediate()
+  t.ok(stuck.some(({ destroyed }) => destroyed))
+  t.notOk(reader!.destroyed)
+  for (const socket of stuck) socket.destroy()
+  await eventually(() => memory.used === 0, 'the memory is released')
+})
