@@ -50,7 +50,12 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
   }
 
   onOversize(error: Error): OversizeReader | undefined {
-    return this.#listener?.onOversize?.(error)
+    try {
+      return this.#listener?.onOversize?.(error)
+    } catch (refusal) {
+      this.abort(refusal)
+      return undefined
+    }
   }
 
   onEnd(): void {

@@ -3,11 +3,13 @@ import { checkName, type FairScheduler, peekName } from '../../src/messaging/ind
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { OversizeReader, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import {
+  admit,
   decodeMessage,
   MalformedMessageError,
   MessageOutline,
   type MessageSchema,
   overloadError,
+  retainableSlice,
   ServerError,
   scanEnvelope,
   validateMessage
@@ -90,23 +92,19 @@ export class InstructionStream implements StreamListener {
       envelope = scanEnvelope(message, fields.instructionId)
       checkName('instruction id', envelope.instructionId)
     } catch (error) {
-      this.#requireMemoryFor(message)
-      this.#refuse(message, error)
+      this.#refuse(this.#retain(message), error)
       return
     }
     const { field, start, end, instructionId } = envelope
     const request = message.subarray(start, end)
     if (this.#backlog.length === 0 && isUrgent(field)) this.#receive(field, request, instructionId)
-    else {
-      this.#requireMemoryFor(message)
-      this.#schedule(() => this.#receive(field, request, instructionId), message.length)
-    }
+    else this.#receiveInTurn(field, this.#retain(request), instructionId)
   }
 
   /** Treats a message that is too large like an invalid one, so that one large result does not fail the handler's other requests. */
-  onOversize(error: Error): OversizeReader | undefined {
+  onOversize(error: Error): OversizeReader {
     const { memory } = this.options.call
-    if (!memory.tryCharge(MessageOutline.BYTES_MAX)) return undefined
+    admit(memory, MessageOutline.BYTES_MAX)
     const outline = new MessageOutline()
     return {
       push: chunk => outline.push(chunk),
@@ -132,9 +130,16 @@ export class InstructionStream implements StreamListener {
     this.options.stream.resume()
   }
 
-  #requireMemoryFor({ length }: Buffer): void {
+  /** Returns bytes that may wait for the scheduler. Throws AXONIQ-1900 if the client has no memory for them. */
+  #retain(bytes: Buffer): Buffer {
     const { memory } = this.options.call
-    if (length > TOLERATED_BYTES && !memory.fits(length)) throw overloadError(memory, length)
+    if (bytes.length > TOLERATED_BYTES && !memory.fits(bytes.length))
+      throw overloadError(memory, bytes.length)
+    return retainableSlice(bytes)
+  }
+
+  #receiveInTurn(field: number, request: Buffer, instructionId: string): void {
+    this.#schedule(() => this.#receive(field, request, instructionId), request.length)
   }
 
   #refuseOversize(outline: Buffer | undefined, error: Error): void {

@@ -3,6 +3,7 @@ import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { type Owner, type SharedResource, systemClock, TickBudget } from '../../src/kernel/index.js'
+import { InputCharge } from '../../src/wire/index.js'
 import type { LimitMeters } from './meters/limit-meters.js'
 import { ownerOfConnection } from './request-memory.js'
 
@@ -11,8 +12,6 @@ const ITERATION_MS_MAX = 10
 const TURN_MS_MAX = 1
 /** The parser cannot be interrupted. In the worst case, one-byte chunks, this much input takes about one turn. */
 const SLICE_BYTES = 4096
-/** A paused socket may still complete one read. */
-const READ_BYTES_MAX = 64 * 1024
 
 /**
  * Limits the time that one event loop iteration spends on parsing HTTP input. Node.js parses everything that arrives at once, and a single
@@ -44,6 +43,7 @@ export class InputPacer {
     const startTurn = () => {
       isWaiting = false
       turnMs = 0
+      charge.hold(0)
       // `resume` alone would deliver the input only after the budget has started the turns of all other connections.
       socket.resume().read()
     }
@@ -52,7 +52,8 @@ export class InputPacer {
       // The HTTP server also resumes the socket, so input can arrive while the connection is waiting.
       if (isWaiting || turnMs >= TURN_MS_MAX || this.#budget.isExhausted) {
         socket.pause().unshift(bytes)
-        if (!isWaiting) this.#wait(socket, bytes.buffer.byteLength + READ_BYTES_MAX, startTurn)
+        charge.hold(bytes.buffer.byteLength - bytes.length)
+        if (!isWaiting) this.#wait(socket, startTurn)
         isWaiting = true
         return
       }
@@ -64,19 +65,19 @@ export class InputPacer {
       if (bytes.length > SLICE_BYTES) socket.unshift(bytes.subarray(SLICE_BYTES))
       else turnMs = 0
     })
+    const charge = new InputCharge(socket, () => {
+      const memory = this.memory.reserve(this.#ownerOf(socket))
+      memory.onEvict(() => socket.destroy())
+      return memory
+    })
   }
 
-  #wait(socket: Socket, heldBytes: number, startTurn: () => void): void {
+  #wait(socket: Socket, startTurn: () => void): void {
     this.meters.limited.parsing++
-    const memory = this.memory.reserve(this.#owners.get(socket) ?? ownerOfConnection(socket))
-    // Reading empties the buffer of the socket, which stays in the queue until its turn.
-    memory.onEvict(() => socket.destroy().read())
-    memory.charge(heldBytes)
-    systemClock.defer(() =>
-      this.#budget.run(() => {
-        memory.close()
-        startTurn()
-      }, memory.owner.context)
-    )
+    systemClock.defer(() => this.#budget.run(startTurn, this.#ownerOf(socket).context))
+  }
+
+  #ownerOf(socket: Socket): Owner {
+    return this.#owners.get(socket) ?? ownerOfConnection(socket)
   }
 }

@@ -49,6 +49,7 @@ export type {
   RouteDescription
 } from './http/route-description.js'
 export { findSchemaViolation } from './http/schema-validation.js'
+export { InputCharge } from './input-charge.js'
 export {
   createInterceptorChains,
   type InterceptorChain,

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Logger, Owner, Reservation } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
+import { InputCharge } from '../../../src/wire/index.js'
 import type { FlushScheduler } from './flush-scheduler.js'
 import { type ReadBudget, TURN_MS } from './read-budget.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
@@ -21,23 +22,22 @@ const CLOSING_MS = 1000
 const SLICE_BYTES = 2048
 /** A chunk of this size means that more input is waiting. Unless the socket is paused, Node.js reads up to 32 of them at once. */
 const FULL_CHUNK_BYTES = 16 * 1024
-/** A paused socket may still complete one read. */
-const READ_BYTES_MAX = 64 * 1024
-/** The minimum charge for a chunk that waits. It also limits their number. */
-const CHUNK_BYTES_MIN = 1024
 
 /** Binds a `GrpcConnection` to its TCP or TLS socket. */
 export class SocketConnection implements ByteSink {
   readonly #grpc: GrpcConnection
   readonly #sent = () => this.#grpc.http2.onWriteComplete()
-  /** The charge for unprocessed input. It exists while the connection waits for the read budget or the throttle. */
-  #inputMemory: Reservation | undefined
+  readonly #input: InputCharge
+  #isWaitingForTurn = false
   /** The charge for output that the socket had not accepted at the last tick. */
   #outputMemory: Reservation | undefined
   #endedMs: number | undefined
   #unauthenticatedBytes = 0
-  /** Resumes processing the input that was held back by the throttle. */
-  #resumeReading: (() => void) | undefined
+  /** Processes the input that `#putBack` has returned to the socket. `read` delivers it at once, within the current turn. */
+  readonly #resumeReading = () => {
+    this.#input.hold(0)
+    this.socket.resume().read()
+  }
 
   constructor(
     private readonly socket: Duplex,
@@ -46,10 +46,10 @@ export class SocketConnection implements ByteSink {
     const { remoteAddress, remotePort } = socket as Partial<Socket>
     this.#grpc = new GrpcConnection(this, `${remoteAddress}:${remotePort}`, options)
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
+    this.#input = new InputCharge(socket, () => this.#reserve())
     socket.on('error', () => {})
     socket.on('close', () => {
-      if (this.#resumeReading && options.throttle.waiting.delete(this.#resumeReading))
-        this.#inputMemory?.close()
+      if (options.throttle.waiting.delete(this.#resumeReading)) this.#input.hold(0)
       this.#outputMemory?.close()
       // A client may close its socket right after its last responses, which must still be delivered.
       this.#grpc.http2.afterInput(() => this.#grpc.http2.onSocketClosed())
@@ -78,6 +78,7 @@ export class SocketConnection implements ByteSink {
   }
 
   tick(nowMs: number): void {
+    if (this.#isWaitingForTurn) this.#grpc.http2.onReadDelayed()
     this.#grpc.tick(nowMs)
     this.#chargeOutput()
     if (!this.#grpc.http2.isClosed) return
@@ -86,39 +87,47 @@ export class SocketConnection implements ByteSink {
   }
 
   #read(chunk: Buffer): void {
-    const { readBudget, isUnauthenticated } = this.options
-    if (this.socket.destroyed && this.#grpc.http2.isClosed) return
-    if (this.#inputMemory !== undefined || readBudget.allowanceMs === 0) {
-      this.#grpc.http2.enqueue(chunk)
-      this.#waitForTurn(chunk)
-    } else if (isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
+    if (this.options.isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
     else this.#readAuthenticated(chunk)
   }
 
   /** One chunk can start hundreds of calls. If they take too long, the connection waits for its turns in later iterations. */
   #readAuthenticated(chunk: Buffer): void {
     const { readBudget } = this.options
-    const isDone = this.#receive(chunk, readBudget.allowanceMs)
-    if (!isDone || (chunk.length >= FULL_CHUNK_BYTES && readBudget.isExhausted)) this.#waitForTurn(chunk)
+    const { allowanceMs } = readBudget
+    if (allowanceMs === 0) this.#grpc.http2.enqueue(chunk)
+    else if (
+      this.#receive(chunk, allowanceMs) &&
+      (chunk.length < FULL_CHUNK_BYTES || !readBudget.isExhausted)
+    )
+      return
+    this.socket.pause()
+    this.#input.hold(chunk.buffer.byteLength)
+    this.#isWaitingForTurn = true
+    this.#queueTurn(() => this.#takeTurn())
   }
 
-  /** The socket keeps flowing while little input waits, so that thousands of light clients are not each charged for a full read. */
-  #waitForTurn(chunk: Buffer): void {
-    const isWaiting = this.#inputMemory !== undefined
-    const memory = this.#chargeInput(chunk)
-    if (memory.amount >= FULL_CHUNK_BYTES) this.#pause(memory)
-    if (isWaiting) return
-    const queueTurn = () => this.options.readBudget.run(takeTurn, memory.owner.context)
-    const takeTurn = () => (this.#receive(undefined, TURN_MS) ? this.#endWait() : queueTurn())
-    queueTurn()
+  #takeTurn(): void {
+    if (this.#receive(undefined, TURN_MS)) {
+      this.#isWaitingForTurn = false
+      this.#input.hold(0)
+      this.socket.resume()
+    } else this.#queueTurn(() => this.#takeTurn())
+  }
+
+  #queueTurn(turn: () => void): void {
+    this.options.readBudget.run(turn, this.options.ownerOf(this.#grpc.peer).context)
   }
 
   #readUnauthenticated(chunk: Buffer): void {
-    const { throttle, isUnauthenticated } = this.options
+    const { readBudget, throttle, isUnauthenticated } = this.options
     let rest = chunk
     while (rest.length > 0 && isUnauthenticated(this.#grpc.peer)) {
-      if (throttle.isExhausted && this.#unauthenticatedBytes >= SLICE_BYTES) {
-        this.#waitForThrottle(rest)
+      const isThrottled = throttle.isExhausted && this.#unauthenticatedBytes >= SLICE_BYTES
+      if (isThrottled || readBudget.allowanceMs === 0) {
+        this.#putBack(rest)
+        if (isThrottled) throttle.waiting.add(this.#resumeReading)
+        else this.#queueTurn(this.#resumeReading)
         return
       }
       const slice = rest.subarray(0, SLICE_BYTES)
@@ -129,32 +138,9 @@ export class SocketConnection implements ByteSink {
     if (rest.length > 0) this.#readAuthenticated(rest)
   }
 
-  #waitForThrottle(rest: Buffer): void {
-    this.#pause(this.#chargeInput(rest))
-    this.#resumeReading = () => {
-      // It is safe to resume first. The socket emits no data until this function returns, and `#readUnauthenticated` can pause it again.
-      this.#endWait()
-      this.#resumeReading = undefined
-      this.#readUnauthenticated(rest)
-    }
-    this.options.throttle.waiting.add(this.#resumeReading)
-  }
-
-  #chargeInput(chunk: Buffer): Reservation {
-    this.#inputMemory ??= this.#reserve()
-    this.#inputMemory.charge(Math.max(CHUNK_BYTES_MIN, chunk.buffer.byteLength))
-    return this.#inputMemory
-  }
-
-  #pause(memory: Reservation): void {
-    this.socket.pause()
-    memory.charge(READ_BYTES_MAX)
-  }
-
-  #endWait(): void {
-    this.#inputMemory?.close()
-    this.#inputMemory = undefined
-    this.socket.resume()
+  #putBack(rest: Buffer): void {
+    this.socket.pause().unshift(rest)
+    this.#input.hold(rest.buffer.byteLength - rest.length)
   }
 
   /** Nearly all writes complete at once, so the rest is charged once per tick instead of for each write. */
@@ -172,10 +158,9 @@ export class SocketConnection implements ByteSink {
     return memory
   }
 
-  /** Reading empties the buffer of the socket, which may stay in a queue until its turn. */
   #destroy(): void {
     this.#grpc.http2.onSocketClosed()
-    this.socket.destroy().read()
+    this.socket.destroy()
   }
 
   /** Processes a chunk, or else the input that waits, for about `sliceMs`. Charges the time, and returns whether it has finished. */

@@ -63,10 +63,10 @@ export interface StreamListener {
   onCancel(): void
   onDrain?(): void
   /**
-   * Called instead of `onMessage` when an uncompressed message begins that exceeds the size limit. Without a reader, the call fails with
-   * `error`. With one, the call goes on, and the message is passed to the reader without being buffered.
+   * Called instead of `onMessage` when an uncompressed message begins that exceeds the size limit. Without this method, the call fails with
+   * `error`. With it, the call goes on, and the message is passed to the reader without being buffered.
    */
-  onOversize?(error: Error): OversizeReader | undefined
+  onOversize?(error: Error): OversizeReader
 }
 
 /** Receives a message that is too large to buffer. */

@@ -88,7 +88,7 @@ export class Http2Connection {
 
   /**
    * Processes bytes read from the socket. On a protocol violation, sends GOAWAY and closes the connection. Returns false if it has stopped
-   * because `nowMs` reached `untilMs`. In that case, call `proceed` until it returns true, and pass further bytes to `enqueue`.
+   * because `nowMs` reached `untilMs`. In that case, call `proceed` until it returns true, before you pass further bytes.
    */
   receive(chunk: Buffer, untilMs = Number.POSITIVE_INFINITY): boolean {
     if (this.#isClosed) return true
@@ -96,10 +96,9 @@ export class Http2Connection {
     return this.proceed(untilMs)
   }
 
-  /** Adds bytes to the input that waits for `proceed`. This copies the earlier input, so the caller must limit how often it happens. */
+  /** Like a `receive` that is interrupted before its first frame. */
   enqueue(chunk: Buffer): void {
     if (this.#isClosed) return
-    this.#liveness.hasReceived = true
     this.#reader.push(chunk)
     this.#afterInput ??= []
   }
@@ -148,6 +147,11 @@ export class Http2Connection {
     this.#isClosed = true
     this.#reader.releaseChunk()
     this.#streams.end()
+  }
+
+  /** Reports that the server is not reading from the socket, so that the client's silence is not held against it. */
+  onReadDelayed(): void {
+    this.#liveness.hasReceived = true
   }
 
   /** Runs the keepalive check. Call it several times within the shortest of the configured timeouts. */

@@ -37,10 +37,9 @@ export class FrameReader implements Frame {
   #partialBytes = 0
   #hasPreface = false
 
-  /** Supplies the next chunk of input. If some of the previous chunk is unread, both are copied. */
+  /** Supplies the next chunk of input. Call `next` until it returns false before supplying another. */
   push(chunk: Buffer): void {
-    const hasRest = this.#at < this.#chunk.length
-    this.#chunk = hasRest ? Buffer.concat([this.#chunk.subarray(this.#at), chunk]) : chunk
+    this.#chunk = chunk
     this.#at = 0
   }
 

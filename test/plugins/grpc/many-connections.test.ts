@@ -14,7 +14,10 @@ const call = (path: string, id = 1) =>
   frame(1, 4, id, headerBlock({ ':method': 'POST', ':scheme': 'http', ':path': path, ...grpcHeaders }))
 
 /** Starts a transport on which each call takes `callMs` of simulated time. A connection's address is the name of its context. */
-function start(t: Test, { callMs = 1, memoryBytesMax = 256 * MIB, isUnauthenticated = false } = {}) {
+function start(
+  t: Test,
+  { callMs = 1, keepAliveMs = 0, memoryBytesMax = 256 * MIB, isUnauthenticated = false } = {}
+) {
   const clock = new ManualClock()
   const { memory } = smallAdmission(memoryBytesMax)
   const served: string[] = []
@@ -22,6 +25,8 @@ function start(t: Test, { callMs = 1, memoryBytesMax = 256 * MIB, isUnauthentica
     ...defaults,
     clock,
     memory,
+    keepAliveMs,
+    keepAliveTimeoutMs: keepAliveMs,
     sessionCheckMs: 60_000,
     isUnauthenticated: () => isUnauthenticated,
     ownerOf: (peer: string) => testOwner(peer, peer.split(':')[0]),
@@ -57,12 +62,8 @@ for (const callMs of [0.125, 1])
         for (const socket of noisy) socket.push(call('/noisy'))
         quiet!.push(call('/first'))
         quiet!.push(call('/second', 3))
-        quiet!.destroy()
         t.ok(served.length * callMs < 100, `${served.length} calls in one iteration`)
-        await eventually(
-          () => served.length === 902,
-          'all calls are served, even those of a closed connection'
-        )
+        await eventually(() => served.length === 902, 'all calls are served')
         t.same(
           served.slice(0, 500).filter(path => path !== '/noisy'),
           ['/first', '/second']
@@ -77,7 +78,7 @@ for (const isUnauthenticated of [false, true])
     async t => {
       const { memory, open } = start(t, { memoryBytesMax: MIB, isUnauthenticated })
       const sockets = await open('noisy', 45)
-      for (const socket of sockets) socket.push(Buffer.concat([call('/noisy'), FILLER]))
+      for (const socket of sockets) socket.push(Buffer.concat([call('/noisy'), FILLER, FILLER, FILLER]))
       await setImmediate()
       t.ok(sockets.some(({ destroyed }) => destroyed))
       for (const socket of sockets) socket.destroy()
@@ -94,5 +95,32 @@ t.test('output that a socket does not accept is charged, and can be evicted', as
   t.ok(stuck.some(({ destroyed }) => destroyed))
   t.notOk(reader!.destroyed)
   for (const socket of stuck) socket.destroy()
+  await eventually(() => memory.used === 0, 'the memory is released')
+})
+
+t.test('input that waits is processed even if its connection closes, or its keepalive times out', async t => {
+  const { served, open } = start(t, { callMs: 2, keepAliveMs: 100 })
+  const sockets = await open('noisy', 500)
+  for (const socket of sockets) socket.push(call('/noisy'))
+  sockets.at(-1)!.destroy()
+  await eventually(() => served.length === 500, 'all calls are served')
+})
+
+t.test('unauthenticated input is still throttled after it has waited', async t => {
+  const { served, open } = start(t, { isUnauthenticated: true })
+  const sockets = await open('noisy', 61)
+  for (const socket of sockets.slice(2)) socket.push(call('/noisy'))
+  sockets[0]!.push(Buffer.concat([FILLER, call('/throttled')]))
+  sockets[1]!.push(call('/last'))
+  await eventually(() => served.includes('/last'), 'all connections have had their turn')
+  t.notOk(served.includes('/throttled'))
+})
+
+t.test('each chunk in a paused socket is charged for its overhead', async t => {
+  const { memory, open } = start(t, { callMs: 10 })
+  const [socket] = await open('noisy', 1)
+  socket!.push(Buffer.concat([call('/noisy'), FILLER]))
+  for (const byte of FILLER) socket!.push(Buffer.of(byte))
+  t.ok(memory.used > 300 * FILLER.length)
   await eventually(() => memory.used === 0, 'the memory is released')
 })

@@ -70,13 +70,13 @@ t.test(
 t.test(
   'a message that waits for the scheduler is charged, and fails its call if it does not fit',
   async t => {
-    for (const field of [FIELDS.subscribe, 15]) {
+    const invalid = Buffer.alloc(300_000)
+    for (const subscription of [invalid, wrapMessage(15, invalid)]) {
       const { scheduler, memory, open } = setUp()
       open('noisy', 'busy').send(FIELDS.subscribe)
-      // As a subscription, these bytes are invalid, so that it is the refusal that waits.
-      const large = wrapMessage(field, Buffer.alloc(300_000))
+      const large = wrapMessage(FIELDS.subscribe, subscription)
       open('noisy', 'n').stream.onMessage(large)
-      t.equal(memory.used, large.length)
+      t.ok(memory.used >= 300_000)
       t.throws(() => open('noisy', 'n').stream.onMessage(large), { code: 'AXONIQ-1900' })
       scheduler.flush()
       t.equal(memory.used, 0)
@@ -86,11 +86,10 @@ t.test(
 
 t.test('the outline of an oversize message is charged while the message arrives', async t => {
   const { scheduler, memory, open } = setUp()
-  const readers = Array.from({ length: 3 }, () =>
-    open('noisy', 'n').stream.onOversize(new Error('too large'))
-  )
-  t.same(readers.map(Boolean), [true, true, false])
-  for (const reader of readers) reader?.end()
+  const begin = () => open('noisy', 'n').stream.onOversize(new Error('too large'))
+  const readers = [begin(), begin()]
+  t.throws(begin, { code: 'AXONIQ-1900' })
+  for (const reader of readers) reader.end()
   scheduler.flush()
   t.equal(memory.used, 0)
 })

@@ -13,8 +13,12 @@ const TINY_CHUNKS = `${HEAD}${'1\r\na\r\n'.repeat(10_000)}0\r\n\r\n`
 /** Opens connections and waits until the server has accepted them, so that their input can arrive in one event loop iteration. */
 async function open(t: Test, connections: number, memoryBytesMax: number) {
   const admission = smallAdmission(memoryBytesMax)
-  const http = listener(t, { admission })
-  await http.listen([textRoute('/upload', 'done', { method: 'POST' }), textRoute('/large', '#'.repeat(MIB))])
+  const http = listener(t, { admission, connectionsMax: 1000 })
+  await http.listen([
+    textRoute('/upload', 'done', { method: 'POST' }),
+
+    textRoute('/large', '#'.repeat(MIB))
+  ])
   const sockets = Array.from({ length: connections }, () => connect(http.port, '127.0.0.1'))
   await Promise.all(sockets.map(socket => once(socket, 'connect')))
   await until('all connections are accepted', () => [...http.measurements()][0]!.value === connections)
@@ -56,4 +60,13 @@ t.test('pipelined requests are all served while unread responses pause the conne
   const head = `GET /large HTTP/1.1\r\nHost: localhost\r\n${'Name: value\r\n'.repeat(900)}`
   socket!.write(`${`${head}\r\n`.repeat(39)}${head}Connection: close\r\n\r\n`)
   t.equal((await text(socket!)).match(/HTTP\/1.1 200/g)?.length, 40)
+})
+
+t.test('a burst of small requests is not evicted while it waits', async t => {
+  const { sockets } = await open(t, 200, 48 * MIB)
+  const [heavy, light] = [sockets.slice(0, 20), sockets.slice(20)]
+  for (const socket of heavy) socket.resume().write(TINY_CHUNKS)
+  for (const socket of light) socket.write(`${HEAD}0\r\n\r\n`)
+  for (const response of await Promise.all(light.map(text))) t.match(response, /done$/)
+  for (const socket of heavy) socket.destroy()
 })
