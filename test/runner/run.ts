@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { killOnExit } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
-import { isSlow, RUN_ALONE, runsInBackground } from './slow-files.js'
+import { ALWAYS_RUN, isSlow, RUN_ALONE, runsInBackground } from './slow-files.js'
 
 // `run.js [--all] [--jobs N] [PATH_SUBSTRING…]` runs each test file in a plain Node process. The `tap` CLI would add loaders to each
 // process, and those take longer to start than most files take to run.
@@ -32,7 +32,11 @@ const chosen = files.filter(file =>
   positionals.length > 0 ? positionals.some(pattern => file.includes(pattern)) : values.all || !isSlow(file)
 )
 const background = chosen.filter(runsInBackground)
-const ordinary = chosen.filter(file => !RUN_ALONE.includes(file) && !runsInBackground(file))
+const isLong = (file: string) => isSlow(file) || ALWAYS_RUN.includes(file)
+// Long files go first, so that no core is idle while the last one finishes.
+const ordinary = chosen
+  .filter(file => !RUN_ALONE.includes(file) && !runsInBackground(file))
+  .sort((a, b) => Number(isLong(b)) - Number(isLong(a)))
 const totals = { passed: 0, failed: 0, skipped: 0 }
 /** The start of each failure is repeated at the end, because long logs are often truncated. */
 const failures: string[] = []

@@ -128,6 +128,7 @@ export const SLOW_FILES = [
   'test/plugins/rest/dashboard-url.test.ts',
   'test/plugins/rest/guard.test.ts',
   'test/plugins/rest/http-listener.test.ts',
+  'test/plugins/rest/input-pacing.test.ts',
   'test/plugins/rest/login.test.ts',
   'test/plugins/rest/message-memory.test.ts',
   'test/plugins/rest/operations.test.ts',
@@ -155,6 +156,7 @@ export const SLOW_FILES = [
   'test/search/two-nodes.test.ts',
   'test/simulation/cluster/',
   'test/simulation/simulation.test.ts',
+  'test/simulation/smoke.test.ts',
   'test/storage/journal/carry-forward.test.ts',
   'test/storage/journal/corruption.test.ts',
   'test/storage/journal/crash.test.ts',
@@ -176,11 +178,12 @@ export const SLOW_FILES = [
   'test/wire/validation.test.ts'
 ]
 
-/** Slow files that always run, so that `npm test` covers a real client, a restart and a multi-process cluster. */
+/** Slow files that always run, so that `npm test` covers a real client, a restart, a multi-process cluster and the simulator. */
 export const ALWAYS_RUN = [
   'test/cluster/processes/any-node.test.ts',
   'test/compat/node-stubs.test.ts',
-  'test/durability/restart.test.ts'
+  'test/durability/restart.test.ts',
+  'test/simulation/smoke.test.ts'
 ]
 
 /**
