@@ -65,6 +65,7 @@ const TOO_LARGE = ['too large', 'AXONIQ-2001', 'AXONIQ-2002']
 /** The errors with which these methods reject a duplicate, which only a flood produces. */
 const DUPLICATE_ERRORS: Readonly<Record<string, string>> = {
   'admin.ApplicationAdminService/DeleteApplication': 'AXONIQ-1300',
+  'admin.ContextAdminService/CreateContext': 'AXONIQ-1304',
   'admin.ContextAdminService/DeleteContext': 'AXONIQ-1302',
   'event.EventStore/AppendEvent': 'AXONIQ-2000',
   'event.EventStore/AppendEvent on DCB': 'AXONIQ-2000',
