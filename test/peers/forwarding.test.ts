@@ -123,8 +123,8 @@ async function appendBeside(waitingBytes: number) {
   const { call } = nodes.a.streams[0]!
   call.write(Buffer.from('1'))
   await nodes.settle()
-  // The first MiB of a large event is sent, and the rest is queued.
-  call.write(Buffer.alloc(MiB + waitingBytes))
+  // The first MiB of a large event is sent, but all of it counts until the rest has been sent too.
+  call.write(Buffer.alloc(waitingBytes))
   await nodes.settle()
   const append = nodes.c.append('x'.repeat(100_000))
   await nodes.settle()

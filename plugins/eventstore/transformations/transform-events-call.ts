@@ -24,7 +24,8 @@ export class TransformEventsCall implements StreamListener {
   readonly #waiting: (ChangeRequest & { readonly bytes: number })[] = []
   #waitingBytes = 0
   #isStoring = false
-  #stored = Promise.resolve()
+  /** Settles when the latest write has finished. */
+  #stored: Promise<void> | undefined
   /** Whether the client has stopped reading its acknowledgements. */
   #isBlocked = false
   /** Closes the call. Runs once the queued requests have been stored. */
@@ -63,6 +64,7 @@ export class TransformEventsCall implements StreamListener {
     this.options.streams.delete(this)
     const heldBytes = this.#waitingBytes
     this.#take(this.#waiting.length)
+    if (this.#stored === undefined) return
     // A write in progress holds its requests, whether or not anyone still waits for it.
     const memory = this.call.memory.fork()
     memory.charge(heldBytes)

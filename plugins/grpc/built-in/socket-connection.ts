@@ -4,7 +4,7 @@ import type { Logger, Owner, Reservation } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
 import { InputCharge } from '../../../src/wire/index.js'
 import type { FlushScheduler } from './flush-scheduler.js'
-import { type ReadBudget, TURN_MS } from './read-budget.js'
+import { type ReadBudget, SLICE_MS } from './read-budget.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 export interface SocketConnectionOptions extends GrpcOptions {
@@ -108,7 +108,7 @@ export class SocketConnection implements ByteSink {
   }
 
   #takeTurn(): void {
-    if (this.#receive(undefined, TURN_MS)) {
+    if (this.#receive(undefined, SLICE_MS)) {
       this.#isWaitingForTurn = false
       this.#input.hold(0)
       this.socket.resume()
