@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import type { BytesClient } from '../../../bench/client.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../../src/wire/generated/command.js'
+import { PlatformOutboundInstruction } from '../../../src/wire/generated/control.js'
 import { QueryProviderInbound, QueryProviderOutbound } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { MIB } from './attack.js'
@@ -52,7 +53,8 @@ export class LargeResponder {
       onePartOf: 256,
       errorState: 'x'.repeat(1000)
     }))
-    await this.#open('control.PlatformService/OpenStream', [
+    const method = 'control.PlatformService/OpenStream'
+    const stream = await this.#open(method, [
       { register: { clientId: 'one', componentName: 'shop' } },
       {
         instructionId: '1',
@@ -65,6 +67,13 @@ export class LargeResponder {
         }
       }
     ])
+    // Otherwise, each attack that instructs the processor would wait for the node's timeout.
+    stream.on('data', (bytes: Buffer) => {
+      const { instructionId } = decodeMessage(PlatformOutboundInstruction, bytes)
+      if (instructionId === '' || this.bytesLeft <= 0) return
+      for (const kind of ['ack', 'result'])
+        stream.write(this.encode(method, JSON.stringify({ [kind]: { instructionId, success: true } })))
+    })
   }
 
   async #handleCommands(): Promise<void> {

@@ -62,7 +62,7 @@ export class RawConnection {
     )
     this.#socket.on('close', () => {
       this.isClosed = true
-      for (const ended of [...this.#open.values()]) ended()
+      for (const id of [...this.#open.keys()]) this.#ended(id)
     })
     this.#socket.write(Buffer.concat([preface, frame(frameTypes.settings, 0, 0, this.#settings())]))
   }
