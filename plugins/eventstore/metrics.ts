@@ -32,6 +32,11 @@ export function eventStoreMetrics(eventStore: EventStore, withLegacyNames: boole
       yield* indexes(eventStore)
       yield* readCache(eventStore)
       yield* storageFailures(eventStore)
+      yield gauge(
+        'myelin.state.iterations.waiting',
+        'Range reads waiting for an iterator, excluding index lookups',
+        eventStore.waitingRangeReads
+      )
       const { stats } = eventStore.checkpointer
       yield counter('myelin.checkpoint.count', 'Checkpoints written', stats.checkpoints)
       yield counter('myelin.checkpoint.failures', 'Checkpoints postponed', stats.failures)
@@ -122,7 +127,7 @@ function* readCache({ cache: { stats, bytesMax } }: EventStore): Iterable<Measur
 }
 
 function* indexes({
-  indexMemory: { cache, aggregateCacheBudget: known, stats }
+  indexMemory: { cache, aggregateCacheBudget: known, searchSlots, stats }
 }: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.event.index'
   yield gauge(
@@ -146,6 +151,7 @@ function* indexes({
     stats.filtersReady
   )
   yield counter(`${prefix}.absent`, 'Lookups of aggregates that do not exist', stats.storeMisses)
+  yield gauge(`${prefix}.waiting`, 'Index lookups waiting to read the state store', searchSlots.waiting)
 }
 
 function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {

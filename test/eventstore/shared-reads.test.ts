@@ -4,7 +4,7 @@ import { RemoteSegmentReader } from '../../src/cluster/tiering/remote-segment-re
 import type { RetentionOptions } from '../../src/cluster/tiering/retention-options.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { StoredIndex } from '../../src/eventstore/core/index/stored-index.js'
-import { StateOverlay } from '../../src/eventstore/core/state/state-overlay.js'
+import { StateOverlay, waitingRangeReads } from '../../src/eventstore/core/state/state-overlay.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { type KeyRange, MemoryKeyValueStore, type SegmentSummary } from '../../src/storage/index.js'
 import { append, dcbDisk, source, untilIndexIdle } from './dcb/dcb-fixture.js'
@@ -57,6 +57,14 @@ t.test('contexts take turns to read ranges of the state store', async t => {
     () => busy.range(Buffer.from('busy'), {}),
     () => other.range(Buffer.from('other'), {})
   )
+})
+
+t.test('the range reads that wait are counted across contexts', async t => {
+  const store = await AsyncStore.create()
+  const reads = Array.from({ length: 200 }, () => new StateOverlay(store).range(Buffer.from('any'), {}))
+  t.equal(waitingRangeReads(store), 200 - 128)
+  await Promise.all(reads)
+  t.equal(waitingRangeReads(store), 0)
 })
 
 t.test('a context has its own queue for reads of its tag index', async t => {

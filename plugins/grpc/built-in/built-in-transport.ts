@@ -66,6 +66,11 @@ export class BuiltInTransport implements Transport {
       'Unauthenticated connections that are currently throttled',
       this.#options.throttle.waiting.size
     )
+    yield gauge(
+      'grpc.server.connections.waiting',
+      'Connections whose input is waiting for its turn on the main thread',
+      this.#options.readBudget.waiting
+    )
   }
 
   #serve(call: GrpcCall, path: string): void {

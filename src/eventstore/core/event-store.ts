@@ -46,6 +46,7 @@ import { SpareSegments } from './removal/spare-segments.js'
 import { RunningContext } from './running-context.js'
 import { initialKeySpace, KeyKind } from './state/keys.js'
 import { hasKeys, KeySpacePurger } from './state/purge.js'
+import { waitingRangeReads } from './state/state-overlay.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { UnavailableContexts } from './unavailable-contexts.js'
 
@@ -136,6 +137,11 @@ export class EventStore {
       openContext: (definition, replaying) => this.#openContext(definition, replaying),
       closeContext: (definition, stopGroup) => this.closeContext(definition, stopGroup)
     })
+  }
+
+  /** The number of range reads that are waiting for their turn on the state store. */
+  get waitingRangeReads(): number {
+    return waitingRangeReads(this.deps.store)
   }
 
   /** Opens the state store as of the last checkpoint, and returns the checkpoint of each group. */

@@ -19,6 +19,13 @@ export class TickBudget {
     return this.#spent
   }
 
+  /** The number of tasks that are waiting for a later iteration. */
+  get waiting(): number {
+    let count = 0
+    for (const tasks of this.#lanes.values()) count += tasks.size
+    return count
+  }
+
   get isExhausted(): boolean {
     return this.#spent >= this.perIterationMax
   }

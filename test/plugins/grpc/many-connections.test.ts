@@ -48,7 +48,9 @@ function start(
     await setImmediate()
     return sockets
   }
-  return { clock, memory, served, open }
+  const waiting = () =>
+    [...transport.measurements()].find(({ name }) => name === 'grpc.server.connections.waiting')
+  return { clock, memory, served, open, waiting }
 }
 
 for (const callMs of [0.125, 1])
@@ -56,18 +58,20 @@ for (const callMs of [0.125, 1])
     t.test(
       `simultaneous input is spread out, and contexts take turns (${callMs} ms, unauthenticated: ${isUnauthenticated})`,
       async t => {
-        const { memory, served, open } = start(t, { callMs, isUnauthenticated })
+        const { memory, served, open, waiting } = start(t, { callMs, isUnauthenticated })
         const noisy = await open('noisy', 900)
         const [quiet] = await open('quiet', 1)
         for (const socket of noisy) socket.push(call('/noisy'))
         quiet!.push(call('/first'))
         quiet!.push(call('/second', 3))
         t.ok(served.length * callMs < 100, `${served.length} calls in one iteration`)
+        t.match(waiting(), { value: 901 - served.length })
         await eventually(() => served.length === 902, 'all calls are served')
         t.same(
           served.slice(0, 500).filter(path => path !== '/noisy'),
           ['/first', '/second']
         )
+        t.match(waiting(), { value: 0 })
         await eventually(() => memory.used === 0, 'the memory is released')
       }
     )

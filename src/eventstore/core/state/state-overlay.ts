@@ -37,6 +37,11 @@ const LARGE_VALUE_BYTES = 512 * 1024
 const CONCURRENT_LARGE_READS_MAX = 2
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
+/** Returns the number of range reads, of all contexts, that are waiting for a slot of `store`. */
+export function waitingRangeReads(store: KeyValueStore): number {
+  return rangeSlots.get(store)?.waiting ?? 0
+}
+
 /**
  * A write buffer that holds the changes since the last checkpoint, in layers on top of the state store. Reads see the newest value, whether
  * it is in the buffer or in the store. A checkpoint freezes the top layer, writes it to the store, and drops it from memory, so the store
