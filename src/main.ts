@@ -19,8 +19,8 @@ import type { Kernel } from './kernel/kernel.js'
 import { DashboardAddress } from './kernel/kernel-info.js'
 import { readProduct } from './kernel/product.js'
 
-const print = (text: string) => void process.stdout.write(text)
-const printError = (text: string) => void process.stderr.write(text)
+const print = (text: string) => write(process.stdout, text)
+const printError = (text: string) => write(process.stderr, text)
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -101,6 +101,14 @@ async function runUntilStopped(kernel: Kernel, stop: StopRequest): Promise<numbe
 }
 
 const startMs = performance.now()
+
+/** It is not an error if the reader has closed the pipe, as in `myelin contexts | head -1`. */
+function write(stream: NodeJS.WriteStream, text: string): void {
+  stream.write(text, (error?: NodeJS.ErrnoException | null) => {
+    // The callback runs before the `error` event, which would crash the process without a listener.
+    if (error?.code === 'EPIPE') stream.once('error', () => {})
+  })
+}
 
 function processInputs() {
   return { env: process.env, cwd: process.cwd() }
