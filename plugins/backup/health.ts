@@ -110,7 +110,7 @@ function overdueProblem(backups: BackupService, canHelp: boolean): Problem {
     severity: 'degraded',
     title: 'A backup is overdue',
     meaning:
-      'No node has a current backup of some contexts within myelin.backup.age-max. /actuator/health/backup lists them',
+      'Some contexts have no current backup within myelin.backup.age-max, or there has never been a backup. /actuator/health/backup lists them, but needs a token if access control is on',
     remedy: 'Check the backup job, and back up each node that stores those contexts',
     command: backupCommand(backups),
     commandNode: canHelp ? backups.node : undefined,

@@ -72,7 +72,7 @@ function expiryProblems(ports: readonly TlsPortState[], nowMs: number): Problem[
       meaning: hasExpired
         ? `It expired on ${date}. New connections that depend on it fail`
         : `It expires on ${date}. New connections that depend on it will then fail`,
-      remedy: `Renew the certificate in ${formatList([...new Set(same.map(({ file }) => file))])}. The node reloads changed files, unless myelin.tls.check-interval is 0`
+      remedy: `Renew the certificate in ${formatList([...new Set(same.map(({ file }) => file))])}. Wait until the node has reloaded it, which takes up to myelin.tls.check-interval (by default a minute). If that is 0, restart the node`
     }
   })
 }

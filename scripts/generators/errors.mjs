@@ -27,7 +27,7 @@ const introduction = `# Errors
 
 Every error that the server returns has a code. Over gRPC, the code is in the \`AxonIQ-ErrorCode\` trailer and in brackets at the start of
 the error message; in command and query responses, it is in \`error_code\`. Over HTTP, the code is in the response body. Client libraries
-use the gRPC status to decide whether to retry.
+use the gRPC status to decide whether to retry. The statuses below apply when the call itself fails, and not to a code in a response.
 
 Command and query handlers put their own codes in their responses, such as AXONIQ-4002, 4004, 4005, 5001 and 5003. The server forwards
 these unchanged; see the documentation of the client library for their meaning.

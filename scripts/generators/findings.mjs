@@ -26,7 +26,7 @@ A finding is a problem that an operator should act on. Every node shows the find
 dashboard's overview and at \`/v1/public/verdict\`. A caller sees the findings about a context only if it has a role in that context.
 The metric \`myelin.status.finding\` has the kind as a label.
 
-Each finding prints its remedy with a complete command. With access control on, add a token with \`-t\`.`
+Each finding prints its remedy with a complete command. With access control on, put an administrator's token in \`MYELIN_TOKEN\`.`
 
 function entries(kinds) {
   return Object.entries(kinds)

@@ -153,11 +153,13 @@ export const PROBLEM_KINDS = {
   certificateExpiring: {
     meaning:
       "A port's certificate, an intermediate certificate in its chain, or a trusted CA expires within 30 days, or within a third of its lifetime if that is shorter.",
-    remedy: 'Replace the file that the finding names. The node loads it without a restart.'
+    remedy:
+      '[Replace the file](../how-to/renew-certificates.md) that the finding names. By default, the node loads it within a minute, without a restart.'
   },
   certificateExpired: {
     meaning: 'A certificate that a port depends on has expired, so new connections fail.',
-    remedy: 'Replace the file that the finding names. The node loads it without a restart.'
+    remedy:
+      '[Replace the file](../how-to/renew-certificates.md) that the finding names. By default, the node loads it within a minute, without a restart.'
   },
   certificateRejected: {
     meaning:
@@ -185,12 +187,14 @@ export const PROBLEM_KINDS = {
   },
   quotaNearlyReached: {
     meaning: 'A context uses at least 90% of its [storage quota](../how-to/isolate-tenants.md).',
-    remedy: 'Delete data from the context, or raise `storage.quota` with `myelin update-context`.'
+    remedy:
+      '[Delete old events](../how-to/delete-old-events.md), or raise `storage.quota` with `myelin update-context`.'
   },
   quotaReached: {
     meaning:
       'A context has reached its [storage quota](../how-to/isolate-tenants.md). Appends are rejected, but reads still work.',
-    remedy: 'Delete data from the context, or raise `storage.quota` with `myelin update-context`.'
+    remedy:
+      '[Delete old events](../how-to/delete-old-events.md), or raise `storage.quota` with `myelin update-context`.'
   },
   upgradeUnfinished: {
     meaning:

@@ -52,7 +52,7 @@ export const GENERAL_ERRORS = {
     summary:
       'A limit has been reached, such as a share of memory, the size of a queue, or the storage quota of a context.',
     remedy:
-      'The message names the limit, and its property if it is configurable. Retry later, reduce the amount of concurrent work, or raise the limit. At a storage quota, retrying helps only once data has been deleted.'
+      'The message names the limit, and its property if it is configurable. Retry later, reduce the amount of concurrent work, or raise the limit. At a storage quota, retrying helps only once the quota has been raised or data has been deleted. `myelin status` names the affected context. See [Shared resources](limits.md#shared-resources) and [Isolate tenants](../how-to/isolate-tenants.md).'
   },
   'AXONIQ-2700': {
     name: 'PLUGIN_NOT_FOUND',
