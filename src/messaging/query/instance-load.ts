@@ -3,6 +3,9 @@ import { OutlierDetector } from './outlier-detector.js'
 /** Weights of the latest sample in the exponential moving averages. They count samples, not time, and so also work at very low traffic. */
 const LATENCY_WEIGHT = 0.1
 const FAILURE_WEIGHT = 0.2
+const LONG_TERM_FAILURE_WEIGHT = 0.01
+/** Two long-term failure rates differ significantly if they are this many standard errors apart. Against 0%, that takes about 5%. */
+const STANDARD_ERRORS_MIN = 3
 
 /** What an instance needs from its `LoadBalancer`. */
 export interface InstanceGroup {
@@ -47,6 +50,8 @@ export class InstanceLoad {
   isProbed = false
   /** In the order in which they started. */
   readonly #outstanding = new Set<Attempt>()
+  /** Like `failureRate`, over about a hundred queries. A probe does not reset it. */
+  #longTermFailureRate = 0
 
   constructor(
     readonly clientId: string,
@@ -55,6 +60,13 @@ export class InstanceLoad {
 
   get outstanding(): number {
     return this.#outstanding.size
+  }
+
+  /** Returns whether this instance has failed significantly more often than `other` in the long term (a two-proportion z-test). */
+  failsMoreOftenThan(other: InstanceLoad): boolean {
+    const difference = this.#longTermFailureRate - other.#longTermFailureRate
+    const rate = other.#longTermFailureRate + difference / 2
+    return difference > STANDARD_ERRORS_MIN * Math.sqrt(LONG_TERM_FAILURE_WEIGHT * rate * (1 - rate))
   }
 
   start(): Attempt {
@@ -93,11 +105,13 @@ export class InstanceLoad {
   #succeeded({ isProbe, startedAtMs }: Attempt): void {
     // A probed instance has had little traffic, so its averages are stale. The probe replaces them.
     this.failureRate = isProbe ? 0 : this.failureRate * (1 - FAILURE_WEIGHT)
+    this.#longTermFailureRate *= 1 - LONG_TERM_FAILURE_WEIGHT
     this.outlier.succeeded(startedAtMs)
   }
 
   #failed({ startedAtMs }: Attempt, nowMs: number): void {
     this.failureRate += FAILURE_WEIGHT * (1 - this.failureRate)
+    this.#longTermFailureRate += LONG_TERM_FAILURE_WEIGHT * (1 - this.#longTermFailureRate)
     const others = () => this.peers.filter(peer => peer !== this).map(({ outlier }) => outlier)
     if (this.outlier.failed(startedAtMs, nowMs, others)) this.group.outlierDetected(this, nowMs)
   }

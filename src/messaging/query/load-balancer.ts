@@ -118,8 +118,19 @@ function cheaper<C extends Candidate>(a: C, b: C, usesLatency: boolean): C {
   return a.load!.lastSelection <= b.load!.lastSelection ? a : b
 }
 
-/** Returns the cost of sending a query to `a`, divided by that of sending it to `b`. */
+/**
+ * Returns the cost of sending a query to `a`, divided by that of sending it to `b`. The success rate is cubed, so that an idle instance
+ * that fails at once still loses against a busy one that works.
+ */
 function costRatio(a: Candidate, b: Candidate, usesLatency: boolean): number {
+  let ratio = delayRatio(a, b, usesLatency)
+  // An instance that fails its expensive queries looks fast and idle because of those failures, so that must not count in its favour.
+  if (ratio < 1 ? a.load!.failsMoreOftenThan(b.load!) : b.load!.failsMoreOftenThan(a.load!)) ratio = 1
+  return ratio * (successRate(b) / successRate(a)) ** 3
+}
+
+/** Returns how long one more query is expected to take at `a`, divided by how long it would take at `b`. */
+function delayRatio(a: Candidate, b: Candidate, usesLatency: boolean): number {
   const aMs = a.load!.latencyMs
   const bMs = b.load!.latencyMs
   // A new instance is assumed to be as fast as its competitor.
@@ -127,18 +138,20 @@ function costRatio(a: Candidate, b: Candidate, usesLatency: boolean): number {
     usesLatency && aMs !== undefined && bMs !== undefined && Math.abs(aMs - bMs) > SLACK_MS
       ? (aMs + SLACK_MS) / (bMs + SLACK_MS)
       : 1
-  return (latencyRatio * cost(a)) / cost(b)
+  return (latencyRatio * queueLength(a)) / queueLength(b)
 }
 
 /**
- * Returns the cost of one more query, in multiples of the latency. Another node costs as much as one more outstanding query, so locality
- * decides between idle instances and hardly matters under load. The success rate is cubed, so that an idle instance that fails at once
- * still loses against a busy one that works.
+ * Returns the outstanding queries, including the next one. Another node counts as one more, so locality decides between idle instances and
+ * hardly matters under load.
  */
-function cost(candidate: Candidate): number {
-  const { outstanding, failureRate } = candidate.load!
-  const successRate = 1.01 - failureRate
-  return (outstanding + (isLocal(candidate) ? 1 : 2)) / (successRate * successRate * successRate)
+function queueLength(candidate: Candidate): number {
+  return candidate.load!.outstanding + (isLocal(candidate) ? 1 : 2)
+}
+
+/** Never 0, so that it can be a divisor. */
+function successRate({ load }: Candidate): number {
+  return 1.01 - load!.failureRate
 }
 
 function isLocal({ stream }: Candidate): boolean {

@@ -41,7 +41,7 @@ function simulation(seed: number, instances: number, intervalMs: number) {
     }
     return count / QUERIES
   }
-  return { run, clock, ejected }
+  return { run, clock, ejected, balancer, candidates, random }
 }
 
 t.setTimeout(300_000)
@@ -80,3 +80,40 @@ for (const instances of [2, 5]) {
     })
   }
 }
+
+/** Cache hits take 1 ms, and misses 100 ms. Once the first instance has lost its database, its misses fail at once. */
+function cacheSimulation(seed: number, hitRate: number, intervalMs: number) {
+  const { balancer, candidates, clock, random } = simulation(seed, 3, intervalMs)
+  const run = (isBroken: boolean) => {
+    let count = 0
+    for (let n = 0; n < 2 * QUERIES; n++) {
+      const selected = balancer.next(candidates)!
+      const attempt = selected.load!.start()
+      if (selected === candidates[0]) count++
+      if (random.chance(hitRate)) clock.after(1, () => attempt.end('succeeded'))
+      else if (isBroken && selected === candidates[0]) clock.after(1, () => attempt.end('failed'))
+      else clock.after(100, () => attempt.end('succeeded'))
+      clock.advance(2 * intervalMs * random.next())
+    }
+    return count / (2 * QUERIES)
+  }
+  return { run, clock }
+}
+
+for (const hitRate of [0.5, 0.8, 0.9])
+  for (const intervalMs of [1, 20])
+    t.test(
+      `an instance gains nothing by failing its slow queries (${hitRate}, ${intervalMs} ms)`,
+      async t => {
+        const violations: string[] = []
+        for (let seed = 0; seed < SEEDS; seed++) {
+          const { run, clock } = cacheSimulation(seed, hitRate, intervalMs)
+          const [healthy, early, late] = [false, true, true].map(run)
+          clock.advance(30_000)
+          const [, recovered] = [false, false].map(run)
+          if (early! > healthy! || late! > 1 / 4 || recovered! < 1 / 4)
+            violations.push(`seed ${seed}: shares of ${healthy}, ${early}, ${late} and ${recovered}`)
+        }
+        t.same(violations, [])
+      }
+    )
