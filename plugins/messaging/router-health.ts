@@ -9,8 +9,11 @@ const STUCK_THRESHOLDS = [
   { messages: 10, silentMs: 60_000 }
 ]
 
-/** A handler may ignore the queries that were cancelled, so its silence means nothing once it has had no work for this long. */
-const IDLE_MS = 15_000
+/**
+ * A handler may ignore the queries that were cancelled, so its silence means nothing once it has had no work for this long. This is well
+ * above the longest ejection, because the load balancer sends a hung handler only an occasional probe.
+ */
+const IDLE_MS = 120_000
 
 /** A period in which a handler has received messages, but has not responded to any. */
 interface Silence {

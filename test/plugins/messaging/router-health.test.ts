@@ -42,9 +42,30 @@ t.test(
     check()
     clock.advance(5000)
     t.match(titles(check()), [/query handler .* is stuck/])
-    clock.advance(10_000)
+    clock.advance(115_000)
     t.same(titles(check()), [])
     queries.query('default', queryRequest({ id: 'next' }), new Caller())
     t.same(titles(check()), [], 'the cancelled queries no longer count')
   }
 )
+
+t.test('a hung query handler stays named while the load balancer avoids it', async t => {
+  const { queries, clock } = queriesWith({ selector: 'metrics' })
+  const { check } = routerHealth('query', queries, clock)
+  new Handler(queries, { clientId: 'hung' })
+  const healthy = new Handler(queries)
+  const namedAtSeconds: number[] = []
+  for (let second = 0; second < 300; second++) {
+    const id = `${second}`
+    const query = queries.query('default', queryRequest({ id }), new Caller())
+    if (healthy.calls.includes(`query ${id}`)) {
+      healthy.respond(id)
+      healthy.complete(id)
+    }
+    clock.advance(1000)
+    query?.cancel()
+    if (titles(check()).some(title => /handler hung .* is stuck/.test(title))) namedAtSeconds.push(second)
+  }
+  t.ok(namedAtSeconds.length > 60, `named after ${namedAtSeconds[0]} s`)
+  t.equal(namedAtSeconds.length, 300 - namedAtSeconds[0]!, 'without interruption')
+})
