@@ -125,7 +125,7 @@ export class SubscriptionCall implements Subscriber {
         this.#addPermits(decodeMessage(SubscriptionQueryMessage, subscriptionQuery).numberOfPermits)
         break
       case FIELDS.subscribe:
-        this.#subscribe(request, start, end)
+        this.#subscribe(request, subscriptionQuery)
         break
       case FIELDS.getInitialResult:
         this.#requestInitialResult(request)
@@ -137,11 +137,8 @@ export class SubscriptionCall implements Subscriber {
   }
 
   /** Starts a subscription query, unless the call already has one. */
-  #subscribe(received: Buffer, start: number, end: number): void {
+  #subscribe(request: Buffer, subscriptionQuery: Buffer): void {
     if (this.#subscription !== undefined) return
-    // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the subscription's lifetime.
-    const request = Buffer.from(received)
-    const subscriptionQuery = request.subarray(start, end)
     const message = decodeMessage(SubscriptionQueryMessage, subscriptionQuery)
     this.#addPermits(message.numberOfPermits)
     const subscription = this.host.open({

@@ -2,11 +2,13 @@ import type { Reservation } from '../../kernel/index.js'
 import {
   type ErrorCode,
   peekField,
+  retainableSlice,
   type SubscriptionQueryResponseKind,
   scanResponse
 } from '../../wire/index.js'
 import type { Attempt } from '../query/instance-load.js'
 import type { QueryHandler } from '../query/query-handler.js'
+import { wrapSubscriptionRequest } from './handler-messages.js'
 import type { SubscriptionCounts } from './subscription-stats.js'
 
 /** Field number of `SubscriptionQueryResponse.initial_result` in query.proto. */
@@ -32,7 +34,7 @@ export interface SubscriptionDescription {
   readonly componentName: string
   /** The encoded `SubscriptionQueryRequest` that started the subscription query. */
   readonly request: Buffer
-  /** The encoded `SubscriptionQuery` within `request`. */
+  /** The encoded `SubscriptionQuery`, as a view of `request`. */
   readonly subscriptionQuery: Buffer
   readonly subscriber: Subscriber
 }
@@ -43,12 +45,15 @@ export class SubscriptionQuery {
   readonly memory: Reservation
   readonly id: string
   readonly query: string
+  /** The `QueryProviderInbound` that announces this subscription query to a handler. It is the only copy of the request that is retained. */
+  readonly subscribeMessage: Buffer
+  /** The encoded `SubscriptionQuery`, as a view of `subscribeMessage`. */
   readonly subscriptionQuery: Buffer
   readonly subscriber: Subscriber
   /** The open handlers to which this subscription query has been announced. */
   readonly handlers = new Set<QueryHandler>()
   /** The request for the initial result. Set only while the request is waiting for a handler. */
-  waitingRequest: Buffer | undefined
+  #waitingRequest: Buffer | undefined
   /** The handlers that have yet to send the initial result. */
   readonly #initialResultOwedBy = new Set<QueryHandler>()
   /** The requests for the initial result that the load balancer is tracking. */
@@ -56,19 +61,38 @@ export class SubscriptionQuery {
 
   constructor(
     description: SubscriptionDescription,
-    /** The `QueryProviderInbound` that announces this subscription query to a handler. */
-    readonly subscribeMessage: Buffer,
     private readonly counts: readonly SubscriptionCounts[]
   ) {
     this.id = description.id
     this.query = description.query
-    this.subscriptionQuery = description.subscriptionQuery
+    const { request, subscriptionQuery } = description
+    const message = wrapSubscriptionRequest(request)
+    // A buffer from Node's pool would pin its short-lived neighbours for as long as the subscription query lasts.
+    this.subscribeMessage = Buffer.allocUnsafeSlow(message.length)
+    this.subscribeMessage.set(message)
+    const start = message.length - request.length + subscriptionQuery.byteOffset - request.byteOffset
+    this.subscriptionQuery = this.subscribeMessage.subarray(start, start + subscriptionQuery.length)
     this.subscriber = description.subscriber
     this.memory = this.subscriber.memory.fork()
     for (const counted of counts) {
       counted.total++
       counted.active++
     }
+  }
+
+  /** Retains a request for the initial result until there is a handler. Returns false if the subscriber has no memory for it. */
+  holdRequest(request: Buffer): boolean {
+    if (!this.memory.tryCharge(request.length)) return false
+    this.#waitingRequest = retainableSlice(request)
+    return true
+  }
+
+  /** Releases and returns the request of `holdRequest`, if there is one. */
+  takeRequest(): Buffer | undefined {
+    const request = this.#waitingRequest
+    this.#waitingRequest = undefined
+    this.memory.release(request?.length ?? 0)
+    return request
   }
 
   requestInitialResult(handler: QueryHandler, message: Buffer, attempt: Attempt | undefined): void {

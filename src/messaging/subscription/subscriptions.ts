@@ -2,7 +2,6 @@ import {
   type ErrorCode,
   GrpcStatus,
   overloadError,
-  retainableSlice,
   ServerError,
   scanRequestMetaData,
   scanSubscriptionQueryResponse
@@ -29,9 +28,6 @@ import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import type { Replay } from './subscription-feed.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
-
-/** A subscription query retains up to three copies of its request: the original, the handler message and the initial-result request. */
-const REQUEST_COPIES = 3
 
 /** Another node that has forwarded subscription queries to local handlers. */
 export interface RemoteSubscriptionCaller {
@@ -125,23 +121,19 @@ export class Subscriptions implements SubscriptionHost {
   requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
     this.#checkSize(subscription.query, request)
     this.awaited.remove(subscription)
+    subscription.takeRequest()
     if (this.#sendInitialResultRequest(subscription, request)) return
-    const { memory } = subscription
-    const moreBytes = Math.max(0, request.length - subscription.subscribeMessage.length)
-    if (!memory.tryCharge(moreBytes)) {
-      subscription.subscriber.initialResultFailed('AXONIQ-1900', memory.refuse(moreBytes))
-      return
-    }
-    subscription.waitingRequest = retainableSlice(request)
-    if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
+    if (!subscription.holdRequest(request))
+      subscription.subscriber.initialResultFailed('AXONIQ-1900', subscription.memory.refuse(request.length))
+    else if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
 
   /** Retries an initial-result request that had no handler. If `isLate` is set, the request has waited too long and fails. */
   retry(subscription: SubscriptionQuery, isLate: boolean): void {
-    const { query, subscriber, waitingRequest } = subscription
-    if (waitingRequest === undefined) return
-    subscription.waitingRequest = undefined
-    if (!isLate) this.requestInitialResult(subscription, waitingRequest)
+    const { query, subscriber } = subscription
+    const request = subscription.takeRequest()
+    if (request === undefined) return
+    if (!isLate) this.requestInitialResult(subscription, request)
     else subscriber.initialResultFailed('AXONIQ-5000', noHandlerFailure(query).message)
   }
 
@@ -283,11 +275,11 @@ export class Subscriptions implements SubscriptionHost {
 
   #add(description: SubscriptionDescription): SubscriptionQuery {
     const { id, query, componentName, request, subscriber } = description
-    const heldBytes = MESSAGE_BYTES + request.length * REQUEST_COPIES
+    const heldBytes = MESSAGE_BYTES + request.length + 2 * (id.length + query.length)
     if (!subscriber.memory.fits(heldBytes)) throw overloadError(subscriber.memory, heldBytes)
     this.#tellNow(id)
     const counts = [this.shared.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
-    const subscription = new SubscriptionQuery(description, wrapSubscriptionRequest(request), counts)
+    const subscription = new SubscriptionQuery(description, counts)
     this.#subscriptions.set(id, subscription)
     subscription.memory.charge(heldBytes)
     subscription.memory.onEvict(reason => this.end(id, 'AXONIQ-1900', reason))

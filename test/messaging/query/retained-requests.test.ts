@@ -1,8 +1,6 @@
 import t from 'tap'
-import { BoundedOutput } from '../../../src/messaging/flow/bounded-output.js'
-import { SubscriptionCall } from '../../../src/messaging/subscription/subscription-call.js'
-import type { SubscriptionDescription } from '../../../src/messaging/subscription/subscription-query.js'
-import { Caller, FakeStream, Handler, queriesWith, queryRequest, subscriptionRequest } from './fixtures.js'
+import { smallAdmission, testOwner } from '../../support/admission.js'
+import { Caller, Handler, queriesWith, queryRequest, Subscriber, subscriptionRequest } from './fixtures.js'
 
 const MiB = 1024 * 1024
 
@@ -22,23 +20,20 @@ t.test('a long-running query retains only its own request, not the whole read bu
   t.ok(query!.request.buffer.byteLength < MiB)
 })
 
-t.test('a long-running subscription query also retains only its own request', async t => {
-  const opened: SubscriptionDescription[] = []
-  const host = {
-    randomId: () => '',
-    open: (description: SubscriptionDescription) => {
-      opened.push(description)
-      throw new Error('enough')
-    },
-    close: () => {},
-    requestInitialResult: () => {},
-    failed: () => {},
-    callEnded: () => {}
-  }
-  const call = new SubscriptionCall(new BoundedOutput(new FakeStream()), host, '')
-  const request = subscriptionRequest('subscribe', { id: 's1' })
-  call.onMessage(received(request))
-  t.same(opened[0]?.request, request)
-  t.ok(opened[0]!.request.buffer.byteLength < MiB)
-  t.ok(opened[0]!.subscriptionQuery.buffer.byteLength < MiB)
+t.test('a subscription query retains one copy of its request, and not the read buffer', async t => {
+  const { queries } = queriesWith()
+  const handler = new Handler(queries)
+  const subscriber = new Subscriber(queries)
+  const { memory } = smallAdmission()
+  subscriber.memory = memory.reserve(testOwner())
+  const metaData = { token: { data: { $case: 'textValue', value: 'x'.repeat(3000) } } } as const
+  const request = subscriptionRequest('subscribe', { id: 's1', metaData })
+  const view = received(request)
+  subscriber.call.onMessage(view)
+  view.fill(0)
+  const announcement = handler.out.written.at(-1)!
+  t.equal(announcement.buffer.byteLength, announcement.length)
+  t.ok(memory.used > request.length && memory.used < 1.5 * request.length, `${memory.used} bytes are charged`)
+  subscriber.call.onCancel()
+  t.same(handler.calls, ['subscribe s1', 'unsubscribe s1'])
 })

@@ -377,3 +377,19 @@ t.test('an initial-result request that must wait for a handler counts against th
   subscriber.requestInitialResult('s1', { component: 'x'.repeat(200) })
   t.same(subscriber.results, ['initial AXONIQ-1900'])
 })
+
+t.test('an initial-result request is charged only while it waits', async t => {
+  const { queries, clients } = queriesWith()
+  const handler = new Handler(queries)
+  const subscriber = new Subscriber(queries)
+  const { memory } = smallAdmission()
+  subscriber.memory = memory.reserve(testOwner())
+  subscriber.subscribe('s1', { numberOfPermits: 10 })
+  const subscribedBytes = memory.used
+  clients.markMoving('handler')
+  handler.stream.unsubscribe('find')
+  for (let n = 0; n < 3; n++) subscriber.requestInitialResult('s1', { component: 'x'.repeat(1000) })
+  t.equal(Math.floor((memory.used - subscribedBytes) / 1000), 1, 'a request replaces the previous one')
+  new Handler(queries)
+  t.equal(memory.used, subscribedBytes)
+})
