@@ -16,6 +16,9 @@ RUN ln -s /opt/myelin/bin/myelin /usr/local/bin/myelin \
  && install -d -o 1001 -g 0 -m 770 /axonserver/data \
  && ln -s data/_security /axonserver/security
 
+# Makes glibc return large buffers to the system. By default, it keeps hundreds of megabytes after a burst.
+ENV MALLOC_MMAP_THRESHOLD_=131072
+
 USER 1001
 WORKDIR /axonserver
 VOLUME /axonserver/data
