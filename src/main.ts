@@ -102,7 +102,7 @@ async function runUntilStopped(kernel: Kernel, stop: StopRequest): Promise<numbe
 
 const startMs = performance.now()
 
-/** It is not an error if the reader has closed the pipe, as in `myelin contexts | head -1`. */
+/** Writes to a standard stream and ignores EPIPE, which occurs if the reader exits early, as in `myelin contexts | head -1`. */
 function write(stream: NodeJS.WriteStream, text: string): void {
   stream.write(text, (error?: NodeJS.ErrnoException | null) => {
     // The callback runs before the `error` event, which would crash the process without a listener.

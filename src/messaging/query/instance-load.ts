@@ -4,7 +4,7 @@ import { OutlierDetector } from './outlier-detector.js'
 const LATENCY_WEIGHT = 0.1
 const FAILURE_WEIGHT = 0.2
 const LONG_TERM_FAILURE_WEIGHT = 0.01
-/** Two long-term failure rates differ significantly if they are this many standard errors apart. Against 0%, that takes about 5%. */
+/** The z-score above which two long-term failure rates differ. Compared with an instance that never fails, a rate of about 5% reaches it. */
 const STANDARD_ERRORS_MIN = 3
 
 /** What an instance needs from its `LoadBalancer`. */
@@ -50,7 +50,7 @@ export class InstanceLoad {
   isProbed = false
   /** In the order in which they started. */
   readonly #outstanding = new Set<Attempt>()
-  /** Like `failureRate`, over about a hundred queries. A probe does not reset it. */
+  /** Moving average of the failure rate over about the last hundred queries. Unlike `failureRate`, a successful probe does not reset it. */
   #longTermFailureRate = 0
 
   constructor(

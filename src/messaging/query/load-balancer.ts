@@ -149,7 +149,7 @@ function queueLength(candidate: Candidate): number {
   return candidate.load!.outstanding + (isLocal(candidate) ? 1 : 2)
 }
 
-/** Never 0, so that it can be a divisor. */
+/** Returns the recent success rate plus 0.01, which avoids a division by zero if every query fails. */
 function successRate({ load }: Candidate): number {
   return 1.01 - load!.failureRate
 }

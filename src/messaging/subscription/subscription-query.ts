@@ -67,7 +67,7 @@ export class SubscriptionQuery {
     this.query = description.query
     const { request, subscriptionQuery } = description
     const message = wrapSubscriptionRequest(request)
-    // A buffer from Node's pool would pin its short-lived neighbours for as long as the subscription query lasts.
+    // Avoid Node's buffer pool, because a long-lived slice would keep a whole 8 KiB block in memory.
     this.subscribeMessage = Buffer.allocUnsafeSlow(message.length)
     this.subscribeMessage.set(message)
     const start = message.length - request.length + subscriptionQuery.byteOffset - request.byteOffset
@@ -87,7 +87,7 @@ export class SubscriptionQuery {
     return true
   }
 
-  /** Releases and returns the request of `holdRequest`, if there is one. */
+  /** Removes the waiting initial-result request and releases its memory. Returns it, or undefined if none is waiting. */
   takeRequest(): Buffer | undefined {
     const request = this.#waitingRequest
     this.#waitingRequest = undefined

@@ -121,6 +121,7 @@ export class Subscriptions implements SubscriptionHost {
   requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
     this.#checkSize(subscription.query, request)
     this.awaited.remove(subscription)
+    // A new request replaces one that is still waiting for a handler.
     subscription.takeRequest()
     if (this.#sendInitialResultRequest(subscription, request)) return
     if (!subscription.holdRequest(request))
