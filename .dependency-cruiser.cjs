@@ -128,6 +128,13 @@ module.exports = {
       to: { path: '^plugins/', pathNot: '^plugins/$1/' }
     },
     {
+      name: 'shipped-plugins-import-only-the-public-api',
+      comment: 'these plugins prove that a third party could have written them',
+      severity: 'error',
+      from: { path: '^plugins/(encryption|oidc|webhook)/' },
+      to: { path: '^src/', pathNot: '^src/plugin-api\\.ts$' }
+    },
+    {
       name: 'consensus-core-imports-nothing',
       severity: 'error',
       from: { path: '^src/consensus/core/' },
@@ -177,6 +184,7 @@ module.exports = {
           '^src/$2/',
           '^src/[^/]+/(index|testing)\\.ts$',
           '^src/wire/generated/',
+          '^src/kernel/di/decorators\\.ts$',
           '^src/wire/(grpc|http2)/index\\.ts$'
         ]
       }

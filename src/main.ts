@@ -14,6 +14,7 @@ import {
   warnIfDataIsWorldReadable,
   writeBanner
 } from './cli/index.js'
+import { optional } from './kernel/di/dependency.js'
 import type { PluginCommandEntry } from './kernel/index.js'
 import type { Kernel } from './kernel/kernel.js'
 import { DashboardAddress } from './kernel/kernel-info.js'
@@ -85,7 +86,7 @@ async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`
     )
-    const dashboardUrl = kernel.services.find(DashboardAddress)?.url
+    const dashboardUrl = kernel.resolve(optional(DashboardAddress))?.url
     if (dashboardUrl !== undefined) log.info(`Dashboard: ${dashboardUrl}`)
     return await runUntilStopped(kernel, stop)
   } finally {

@@ -6,6 +6,9 @@ export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
 export { Clock, type Timer } from './kernel/clock.js'
 export type { PropertyType } from './kernel/config/property.js'
+export { type Binding, contribute, provide } from './kernel/di/binding.js'
+export { all, type Dependency, lazy, optional, type Resolved } from './kernel/di/dependency.js'
+export { type ExtensionPoint, extensionPoint, type Token, token } from './kernel/di/token.js'
 export { Fatal } from './kernel/fatal.js'
 export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './kernel/health.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
@@ -17,14 +20,9 @@ export {
   type Findings,
   type OwnedProperties,
   type Plugin,
-  type PluginContext,
-  type PropertyDeclaration,
-  type RegisterContext,
-  type ServiceRegistry,
-  type Services
+  type PropertyDeclaration
 } from './kernel/plugin.js'
-export { Settings } from './kernel/settings.js'
-export { type Token, token } from './kernel/token.js'
+export { PluginSettings as Settings } from './kernel/settings.js'
 export { FileSystem, type OpenFile } from './storage/file-system.js'
 export {
   type KeyRange,

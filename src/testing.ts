@@ -2,11 +2,12 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Resolver } from './kernel/di/container.js'
+import type { Token } from './kernel/di/token.js'
 import { Kernel, type ServiceInstance } from './kernel/kernel.js'
 import { ManualClock } from './kernel/manual-clock.js'
-import type { Plugin, Services } from './kernel/plugin.js'
+import type { Plugin } from './kernel/plugin.js'
 import type { Settings } from './kernel/settings.js'
-import type { Token } from './kernel/token.js'
 
 export { silentLogger } from './kernel/logger.js'
 export { ManualClock } from './kernel/manual-clock.js'
@@ -65,9 +66,8 @@ export class TestKernel {
     }
   }
 
-  get services(): Services {
-    return this.#kernel!.services
-  }
+  /** Resolves a dependency, such as a token or `all(HttpRoutes)`. A plugin's private classes are not visible. */
+  readonly resolve: Resolver = dependency => this.#kernel!.resolve(dependency)
 
   /** The settings. Any name is accepted, because the plugins under test may declare their own properties. */
   get settings(): Settings<string> {

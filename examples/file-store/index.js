@@ -1,4 +1,4 @@
-import { definePlugin, KeyValueStore } from 'myelin/plugin'
+import { definePlugin, KeyValueStore, provide, Settings } from 'myelin/plugin'
 import { FileStore } from './file-store.js'
 
 /** Replaces the built-in storage engine by providing the same service. The event store opens and closes it. */
@@ -14,7 +14,7 @@ export default definePlugin({
       doc: 'Directory for the state file.'
     }
   ],
-  provides: [KeyValueStore],
-  register: ({ services, settings }) =>
-    services.bind(KeyValueStore, () => new FileStore(settings.string('file-store.directory')))
+  services: [
+    provide(KeyValueStore, Settings, settings => new FileStore(settings.string('file-store.directory')))
+  ]
 })

@@ -1,8 +1,13 @@
-import { definePlugin, GrpcService, HealthCheck, MetricsSource, token } from 'myelin/plugin'
+import {
+  contribute,
+  definePlugin,
+  GrpcService,
+  HealthCheck,
+  MetricsSource,
+  provide,
+  Settings
+} from 'myelin/plugin'
 import { Greeter } from './greeter.js'
-
-/** The token of this plugin's own service. Other plugins can list it in `requires`. */
-const GreeterToken = token('example/Greeter@1')
 
 /** Contributes to three extension points, which the gRPC and HTTP plugins collect. */
 export default definePlugin({
@@ -12,12 +17,11 @@ export default definePlugin({
   config: [
     { name: 'greeter.phrase', type: 'string', default: 'Hello', doc: 'The first word of the greeting.' }
   ],
-  provides: [GreeterToken],
-  extends: [GrpcService, HealthCheck, MetricsSource],
-  register: ({ services, settings }) => {
-    services.bind(GreeterToken, () => new Greeter(settings.string('greeter.phrase')))
-    services.add(GrpcService, bound => bound.get(GreeterToken).service())
-    services.add(HealthCheck, bound => bound.get(GreeterToken).health())
-    services.add(MetricsSource, bound => bound.get(GreeterToken).metrics())
-  }
+  services: [
+    // A class is private to its plugin. To share a service with other plugins, provide it under a token.
+    provide(Greeter, Settings, settings => new Greeter(settings.string('greeter.phrase'))),
+    contribute(GrpcService, Greeter, greeter => greeter.service()),
+    contribute(HealthCheck, Greeter, greeter => greeter.health()),
+    contribute(MetricsSource, Greeter, greeter => greeter.metrics())
+  ]
 })

@@ -1,6 +1,16 @@
 import { AccessAdministration, AccessControl, Authenticator } from '../../src/access/index.js'
 import { Administration } from '../../src/cluster/index.js'
-import { Clock, definePlugin, Logger, MetricsSource, type Settings, token } from '../../src/kernel/index.js'
+import {
+  all,
+  Clock,
+  contribute,
+  definePlugin,
+  Logger,
+  MetricsSource,
+  provide,
+  type Resolved,
+  Settings
+} from '../../src/kernel/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
 import { AccessGate, Interceptor } from '../../src/wire/index.js'
 import { accessMetrics } from './access-metrics.js'
@@ -11,64 +21,57 @@ import { auditInterceptor } from './message-audit.js'
 import { userAdminService } from './user-admin-service.js'
 
 const PREFIX = 'axoniq.axonserver'
-const AccessControlToken = token<AccessControl>('access-control/AccessControl@1')
-const FixedTokensToken = token<FixedTokens>('access-control/FixedTokens@1')
 const RECHECK_INTERVAL_MS = 5_000
+const CONTROL = {
+  accounts: AccessAdministration,
+  authenticators: all(Authenticator),
+  settings: Settings,
+  clock: Clock,
+  log: Logger
+}
 
 /** Provides access control for the client gRPC port and the HTTP port. */
 export default definePlugin({
   name: 'access-control',
   version: '1.0.0',
   kernel: '*',
-  provides: [FixedTokensToken, AccessControlToken, AccessGate],
-  requires: [AccessAdministration, Administration, Clock, Logger],
-  collects: [Authenticator],
-  extends: [Authenticator, Interceptor, GrpcService, MetricsSource],
-  register: ({ services, settings }) => {
-    services.bind(AccessControlToken, bound => {
-      const administration = bound.get(AccessAdministration)
-      const control = new AccessControl({
-        isClosed: settings.boolean(`${PREFIX}.accesscontrol.enabled`),
-        state: () => administration.state,
-        passwords: administration.passwords,
-        authenticators: bound.all(Authenticator),
-        loginTtlMs: settings.number(`${PREFIX}.accesscontrol.cache-ttl`),
-        clock: bound.get(Clock),
-        audit: bound.get(Logger).child({ logger: 'AUDIT.access' })
-      })
-      administration.onChange(() => control.changed())
-      return control
-    })
-    services.bind(AccessGate, bound => bound.get(AccessControlToken))
-    services.bind(FixedTokensToken, () => new FixedTokens())
-    services.add(Authenticator, bound => bound.get(FixedTokensToken))
-    if (settings.boolean('myelin.audit.messages'))
-      services.add(Interceptor, bound =>
-        auditInterceptor(bound.get(Logger).child({ logger: 'AUDIT.messages' }))
-      )
-    services.add(GrpcService, bound => authenticationService(bound.get(AccessControlToken), settings))
-    services.add(GrpcService, bound => applicationAdminService(bound.get(AccessAdministration)))
-    services.add(GrpcService, bound => userAdminService(bound.get(AccessAdministration)))
-    services.add(MetricsSource, bound =>
-      accessMetrics(bound.get(AccessControlToken), bound.get(AccessAdministration))
+  services: [
+    provide(AccessControl, CONTROL, createAccessControl),
+    provide(AccessGate, AccessControl),
+    provide(FixedTokens, {}, () => new FixedTokens()),
+    contribute(Authenticator, FixedTokens),
+    contribute(
+      Interceptor,
+      { settings: Settings, log: Logger },
+      ({ settings, log }) =>
+        settings.boolean('myelin.audit.messages') && auditInterceptor(log.child({ logger: 'AUDIT.messages' }))
+    ),
+    contribute(GrpcService, { control: AccessControl, settings: Settings }, ({ control, settings }) =>
+      authenticationService(control, settings)
+    ),
+    contribute(GrpcService, AccessAdministration, applicationAdminService),
+    contribute(GrpcService, AccessAdministration, userAdminService),
+    contribute(
+      MetricsSource,
+      { control: AccessControl, accounts: AccessAdministration },
+      ({ control, accounts }) => accessMetrics(control, accounts)
     )
-  },
-  start: async ({ services, settings, log }) => {
-    const control = services.get(AccessControlToken)
-    const fixedTokens = services.get(FixedTokensToken)
+  ],
+  inject: { ...CONTROL, control: AccessControl, fixedTokens: FixedTokens, administration: Administration },
+  start: async ({ control, fixedTokens, authenticators, administration, settings, clock, log }) => {
     if (!control.isClosed) {
-      for (const { name } of services.all(Authenticator).filter(other => other !== fixedTokens))
+      for (const { name } of authenticators.filter(other => other !== fixedTokens))
         log.warn(
           `access control is disabled, so the authenticator ${name} is not used and every caller has all permissions: set ${PREFIX}.accesscontrol.enabled=true`
         )
       return undefined
     }
-    const problem = checkInternalToken(settings, services.get(Administration).nodes().length)
+    const problem = checkInternalToken(settings, administration.nodes().length)
     if (problem !== undefined) throw new Error(problem)
     await fixedTokens.load(settings, log)
-    return services.get(Clock).every(RECHECK_INTERVAL_MS, () => void control.recheck())
+    return clock.every(RECHECK_INTERVAL_MS, () => void control.recheck())
   },
-  stop: (_context, rechecks) => rechecks?.cancel(),
+  stop: (_injected, rechecks) => rechecks?.cancel(),
   check: async settings => {
     const isOn = settings.boolean(`${PREFIX}.accesscontrol.enabled`)
     const problem = isOn ? checkInternalToken(settings, 1) : undefined
@@ -84,6 +87,26 @@ export default definePlugin({
     }
   }
 })
+
+function createAccessControl({
+  accounts,
+  authenticators,
+  settings,
+  clock,
+  log
+}: Resolved<typeof CONTROL>): AccessControl {
+  const control = new AccessControl({
+    isClosed: settings.boolean(`${PREFIX}.accesscontrol.enabled`),
+    state: () => accounts.state,
+    passwords: accounts.passwords,
+    authenticators,
+    loginTtlMs: settings.number(`${PREFIX}.accesscontrol.cache-ttl`),
+    clock,
+    audit: log.child({ logger: 'AUDIT.access' })
+  })
+  accounts.onChange(() => control.changed())
+  return control
+}
 
 /** Returns an error message if the node has peers or is configured to join a cluster, but no internal token is set. */
 function checkInternalToken(settings: Settings, nodes: number): string | undefined {

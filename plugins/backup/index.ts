@@ -2,7 +2,17 @@ import { existsSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import { ADMIN_CONTEXT, Administration, LastBackup } from '../../src/cluster/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
-import { Clock, definePlugin, HealthCheck, MetricsSource, token } from '../../src/kernel/index.js'
+import {
+  Clock,
+  contribute,
+  definePlugin,
+  HealthCheck,
+  Logger,
+  MetricsSource,
+  provide,
+  type Resolved,
+  Settings
+} from '../../src/kernel/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { FileSystem } from '../../src/storage/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
@@ -14,92 +24,96 @@ import { nodeDirectories } from './node-directories.js'
 import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
-const BackupsToken = token<BackupService>('backup/Backups@1')
-const AgesToken = token<BackupAges>('backup/Ages@1')
+const NODE = {
+  administration: Administration,
+  eventStore: EventStoreToken,
+  fs: FileSystem,
+  settings: Settings,
+  clock: Clock,
+  log: Logger
+}
+const BACKUPS = { backups: BackupService, ages: BackupAges }
 
 /** Creates backups of the running node. The subcommands of `myelin backup` are in `commands/`. */
 export default definePlugin({
   name: 'backup',
   version: '1.0.0',
   kernel: '*',
-  provides: [BackupsToken, AgesToken, LastBackup],
-  requires: [Administration, EventStoreToken, Sequencer, NodeCalls, FileSystem, Clock],
-  extends: [NodeService, HttpRoutes, HealthCheck, MetricsSource],
-  register: ({ services, settings, log }) => {
-    const directories = nodeDirectories(settings)
-    // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
-    if (existsSync(directories.restoringFile))
-      throw new Error(
-        `A restore into this node has not finished. If the restore was interrupted, move ${directories.restoringFile}, ${directories.state} and the events in ${directories.events} elsewhere, then run the restore again`
-      )
-    services.bind(
-      BackupsToken,
-      bound =>
+  services: [
+    provide(
+      BackupService,
+      { ...NODE, sequencer: Sequencer },
+      ({ administration, settings, ...services }) =>
         new BackupService({
-          node: bound.get(Administration).node,
+          ...services,
+          node: administration.node,
           location: settings.string('axoniq.axonserver.controldb-backup-location')!,
-          directories,
+          directories: nodeDirectories(settings),
           timePercent: settings.number('myelin.backup.time-percent'),
           // Use twice the limit for appends. If the backup shares a disk with the node, the backup must fail first.
           freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min'),
-          eventStore: bound.get(EventStoreToken),
-          sequencer: bound.get(Sequencer),
-          fs: bound.get(FileSystem),
-          clock: bound.get(Clock),
-          measureUtilization,
-          log
+          measureUtilization
         })
-    )
-    services.bind(
-      AgesToken,
-      bound =>
+    ),
+    provide(
+      BackupAges,
+      { ...NODE, backups: BackupService, calls: NodeCalls },
+      ({ backups, settings, ...services }) =>
         new BackupAges({
-          administration: bound.get(Administration),
-          lastBackup: () => bound.get(BackupsToken).status.last,
-          file: directories.backupTimesFile,
-          calls: bound.get(NodeCalls),
-          fs: bound.get(FileSystem),
-          clock: bound.get(Clock),
-          log
+          ...services,
+          lastBackup: () => backups.status.last,
+          file: nodeDirectories(settings).backupTimesFile
         })
-    )
-    services.bind(LastBackup, bound => ({
+    ),
+    provide(LastBackup, BackupService, backups => ({
       of(group) {
-        const { last } = bound.get(BackupsToken).status
+        const { last } = backups.status
         const hasContext = last?.contexts.some(context => context.group === group)
         return last && hasContext ? { directory: last.folder, takenAtMs: last.takenAtMs } : undefined
       }
-    }))
-    services.add(NodeService, bound => bound.get(AgesToken))
-    services.add(HttpRoutes, bound => {
-      const backups = bound.get(BackupsToken)
-      const forScripts = new BackupScriptSessions({
-        backups,
-        stores: context =>
-          bound.get(EventStoreToken).has(context) || isMember(bound.get(Administration), context),
-        fs: bound.get(FileSystem),
-        clock: bound.get(Clock)
-      })
-      return { routes: [...backupRoutes(backups, bound.get(AgesToken)), ...backupScriptRoutes(forScripts)] }
-    })
-    services.add(HealthCheck, bound =>
-      backupHealth(bound.get(BackupsToken), bound.get(AgesToken), {
-        clock: bound.get(Clock),
+    })),
+    contribute(NodeService, BackupAges),
+    contribute(HttpRoutes, { ...NODE, ...BACKUPS }, createRoutes),
+    contribute(HealthCheck, { ...NODE, ...BACKUPS }, ({ backups, ages, eventStore, settings, clock }) =>
+      backupHealth(backups, ages, {
+        clock,
         ageMsMax: settings.number('myelin.backup.age-max'),
-        stores: context => bound.get(EventStoreToken).has(context)
+        stores: context => eventStore.has(context)
       })
-    )
-    services.add(MetricsSource, bound => backupMetrics(bound.get(BackupsToken), bound.get(AgesToken)))
+    ),
+    contribute(MetricsSource, BACKUPS, ({ backups, ages }) => backupMetrics(backups, ages))
+  ],
+  // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
+  preflight: settings => {
+    const { restoringFile, state, events } = nodeDirectories(settings)
+    if (existsSync(restoringFile))
+      throw new Error(
+        `A restore into this node has not finished. If the restore was interrupted, move ${restoringFile}, ${state} and the events in ${events} elsewhere, then run the restore again`
+      )
   },
-  start: async ({ services }) => {
-    await services.get(BackupsToken).open()
-    await services.get(AgesToken).open()
+  inject: BACKUPS,
+  start: async ({ backups, ages }) => {
+    await backups.open()
+    await ages.open()
   },
-  stop: async ({ services }) => {
-    await services.get(BackupsToken).stop()
-    await services.get(AgesToken).stop()
+  stop: async ({ backups, ages }) => {
+    await backups.stop()
+    await ages.stop()
   }
 })
+
+function createRoutes({
+  backups,
+  ages,
+  administration,
+  eventStore,
+  fs,
+  clock
+}: Resolved<typeof NODE & typeof BACKUPS>): HttpRoutes {
+  const stores = (context: string) => eventStore.has(context) || isMember(administration, context)
+  const forScripts = new BackupScriptSessions({ backups, stores, fs, clock })
+  return { routes: [...backupRoutes(backups, ages), ...backupScriptRoutes(forScripts)] }
+}
 
 /**
  * Returns whether this node is assigned a replica of the context, or undefined if the context is unknown. A node outside `_admin` knows

@@ -15,7 +15,7 @@ const SUGGESTED_GROWTH = 1.5
 
 /** Creates the `storageQuota` component of /actuator/health, which reports the contexts that are near or at their quota. */
 export function quotaHealth(
-  { admin, reports, router: { node } }: Cluster,
+  { admin, reports, view: { node } }: Cluster,
   eventStore: EventStore
 ): HealthCheck {
   // A command for the node that prints it works with that node's system token.

@@ -1,12 +1,17 @@
 import { Administration, FormationStatus } from '../../src/cluster/index.js'
 import { EventStoreToken, StreamStatistics, TransformationStatistics } from '../../src/eventstore/index.js'
 import {
+  all,
   Clock,
+  contribute,
   definePlugin,
   HealthCheck,
   KernelInfo,
+  lazy,
   MetricsSource,
-  type Services
+  optional,
+  provide,
+  type Resolved
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
@@ -18,60 +23,61 @@ import { fileRoutes } from './file-routes.js'
 import { StateRoutes } from './state-routes.js'
 import { StatsCollector } from './stats-collector.js'
 
+const READER = {
+  administration: Administration,
+  messaging: MessagingToken,
+  eventStore: EventStoreToken,
+  streams: StreamStatistics,
+  transformations: TransformationStatistics,
+  calls: NodeCalls,
+  checks: lazy(all(HealthCheck)),
+  info: KernelInfo,
+  clock: Clock
+}
+const COLLECTOR = { reader: ClusterReader, messaging: MessagingToken, clock: Clock }
+
 /** Serves the web dashboard and the data that it displays. */
 export default definePlugin({
   name: 'dashboard',
   version: '1.0.0',
   kernel: '*',
-  provides: [BrowserPages],
-  requires: [
-    Administration,
-    EventStoreToken,
-    StreamStatistics,
-    TransformationStatistics,
-    MessagingToken,
-    NodeCalls,
-    Clock,
-    KernelInfo
-  ],
-  optional: [FormationStatus],
-  extends: [HttpRoutes, NodeService, MetricsSource],
-  register: ({ services }) => {
-    let assembled: ReturnType<typeof assemble> | undefined
-    const components = (bound: Services) => (assembled ??= assemble(bound))
-    services.bind(BrowserPages, () => dashboardPages)
-    services.add(HttpRoutes, bound => ({ routes: [...fileRoutes(), eventRoute(components(bound).reader)] }))
-    services.add(HttpRoutes, bound => components(bound).states)
-    services.add(MetricsSource, bound => components(bound).states)
-    services.add(NodeService, bound => components(bound).reader)
-  }
+  services: [
+    provide(BrowserPages, {}, () => dashboardPages),
+    provide(ClusterReader, READER, createReader),
+    provide(StatsCollector, COLLECTOR, createCollector),
+    provide(
+      StateRoutes,
+      {
+        administration: Administration,
+        wait: optional(FormationStatus),
+        clock: Clock,
+        collector: StatsCollector
+      },
+      ({ collector, ...sources }) => new StateRoutes(sources, collector)
+    ),
+    contribute(HttpRoutes, ClusterReader, reader => ({ routes: [...fileRoutes(), eventRoute(reader)] })),
+    contribute(HttpRoutes, StateRoutes),
+    contribute(MetricsSource, StateRoutes),
+    contribute(NodeService, ClusterReader)
+  ]
 })
 
-function assemble(services: Services) {
-  const sources = {
-    administration: services.get(Administration),
-    messaging: services.get(MessagingToken),
-    eventStore: services.get(EventStoreToken),
-    streams: services.get(StreamStatistics),
-    transformations: services.get(TransformationStatistics),
-    info: services.get(KernelInfo),
-    clock: services.get(Clock),
-    backupHealth: () =>
-      services
-        .all(HealthCheck)
-        .find(({ name }) => name === 'backup')
-        ?.check(),
-    wait: services.find(FormationStatus)
-  }
-  const reader = new ClusterReader(sources, services.get(NodeCalls))
-  const { processors, processorBalancer } = sources.messaging
-  const collector = new StatsCollector({
+function createReader({ calls, checks, ...sources }: Resolved<typeof READER>): ClusterReader {
+  const backupHealth = () =>
+    checks()
+      .find(({ name }) => name === 'backup')
+      ?.check()
+  return new ClusterReader({ ...sources, backupHealth }, calls)
+}
+
+function createCollector({ reader, messaging, clock }: Resolved<typeof COLLECTOR>): StatsCollector {
+  const { processors, processorBalancer } = messaging
+  return new StatsCollector({
     stats: positions => reader.stats(positions),
     processors: async () =>
       (await processors.list()).map(status =>
         Object.assign(status, { isKeptBalanced: processorBalancer.strategyOf(status) !== 'disabled' })
       ),
-    clock: sources.clock
+    clock
   })
-  return { reader, states: new StateRoutes(sources, collector) }
 }

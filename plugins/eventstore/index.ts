@@ -1,80 +1,96 @@
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import {
-  type AppendLimits,
   assembleEventStore,
+  EventSelector,
+  type EventStore,
   type EventStoreOptions,
   EventStoreToken,
-  Sequencer,
-  StreamStatistics,
-  TransformationStatistics
+  Sequencer
 } from '../../src/eventstore/index.js'
 import {
+  all,
   Clock,
+  contribute,
   definePlugin,
   Fatal,
   HealthCheck,
   Logger,
+  lazy,
   MetricsSource,
-  type Services,
-  type Settings
+  provide,
+  type Resolved,
+  Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
-import { GrpcService, messageBytesMax, RestRouteFactory } from '../../src/wire/grpc/index.js'
-import { createInterceptorChains, InterceptorRejections } from '../../src/wire/index.js'
-import { readDcbOptions, registerDcb } from './dcb/index.js'
+import { InterceptorRejections } from '../../src/wire/index.js'
+import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
 import { schedulerService } from './scheduler-service.js'
-import type { FeatureSetup } from './service-options.js'
-import { readStreamOptions, registerStreams } from './streams/index.js'
-import { registerTransformations } from './transformations/index.js'
+import { contributeService, readAppendLimits } from './service-options.js'
+import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
+import { TRANSFORMATION_BINDINGS } from './transformations/index.js'
 
 const PREFIX = 'axoniq.axonserver'
+const EVENT_STORE = {
+  sequencer: Sequencer,
+  store: KeyValueStore,
+  fs: FileSystem,
+  // The plugin that evaluates the filters of persistent streams also reads the event store.
+  selectors: lazy(all(EventSelector)),
+  settings: Settings,
+  clock: Clock,
+  log: Logger,
+  fatal: Fatal
+}
 
 /** Provides the event store's gRPC services, health check and metrics. The store itself is opened by the `cluster` plugin. */
 export default definePlugin({
   name: 'eventstore',
   version: '1.0.0',
   kernel: '*',
-  provides: [EventStoreToken, StreamStatistics, TransformationStatistics],
-  requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
-  extends: [GrpcService, RestRouteFactory, HealthCheck, MetricsSource],
-  register: ({ services, settings }) => {
-    const rejections = new InterceptorRejections()
-    services.add(MetricsSource, () => rejections)
-    services.bind(EventStoreToken, bound =>
-      assembleEventStore(
-        { ...optionsOf(settings), streams: readStreamOptions(settings, bound) },
-        portsOf(bound)
-      )
+  services: [
+    provide(EventStoreToken, EVENT_STORE, createEventStore),
+    provide(InterceptorRejections, {}, () => new InterceptorRejections()),
+    contribute(MetricsSource, InterceptorRejections),
+    contributeService(eventService),
+    contributeService(schedulerService),
+    ...DCB_BINDINGS,
+    ...STREAM_BINDINGS,
+    ...TRANSFORMATION_BINDINGS,
+    contribute(HealthCheck, EventStoreToken, eventStoreHealth),
+    contribute(
+      MetricsSource,
+      { eventStore: EventStoreToken, settings: Settings },
+      ({ eventStore, settings }) =>
+        eventStoreMetrics(eventStore, settings.boolean(`${PREFIX}.legacy-metrics-enabled`))
     )
-    const setup: FeatureSetup = {
-      services,
-      settings,
-      serviceOptions: bound => ({
-        clock: bound.get(Clock),
-        stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
-        limits: limitsOf(settings),
-        interception: createInterceptorChains(bound, settings, rejections),
-        messageBytesMax: messageBytesMax(settings)
-      }),
-      addContextMetrics: metrics =>
-        services.add(MetricsSource, bound => ({
-          *measurements() {
-            for (const store of bound.get(EventStoreToken).stores()) yield* metrics(store)
-          }
-        }))
-    }
-    for (const service of [eventService, schedulerService])
-      services.add(GrpcService, bound => service(bound.get(EventStoreToken), setup.serviceOptions(bound)))
-    for (const register of [registerDcb, registerStreams, registerTransformations]) register(setup)
-    services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
-    const withLegacyNames = settings.boolean(`${PREFIX}.legacy-metrics-enabled`)
-    services.add(MetricsSource, bound => eventStoreMetrics(bound.get(EventStoreToken), withLegacyNames))
-  }
+  ]
 })
+
+function createEventStore({
+  selectors,
+  settings,
+  log,
+  fatal,
+  ...ports
+}: Resolved<typeof EVENT_STORE>): EventStore {
+  return assembleEventStore(
+    { ...optionsOf(settings), streams: readStreamOptions(settings, selectors()[0]) },
+    {
+      ...ports,
+      log: log.child({ logger: 'io.axoniq.axonserver.localstorage' }),
+      randomId: randomUUID,
+      onFatal: error =>
+        fatal.end(
+          'the state store has failed; exiting because the contents of the disk are uncertain. Check the disk, then restart the node',
+          error
+        )
+    }
+  )
+}
 
 function optionsOf(settings: Settings): EventStoreOptions {
   const journal = resolveJournalDirectory(settings)
@@ -89,7 +105,7 @@ function optionsOf(settings: Settings): EventStoreOptions {
       filterBytesMax: settings.number('myelin.event.aggregate-filter-size')
     },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
-    limits: limitsOf(settings),
+    limits: readAppendLimits(settings),
     tags: readDcbOptions(settings),
     tracker: {
       newPermitsTimeoutMs: settings.number(`${PREFIX}.new-permits-timeout`),
@@ -111,35 +127,9 @@ function optionsOf(settings: Settings): EventStoreOptions {
   }
 }
 
-function limitsOf(settings: Settings): AppendLimits {
-  return {
-    eventsMax: settings.number(`${PREFIX}.max-events-per-transaction`),
-    transactionBytesMax: settings.number('myelin.event.max-transaction-size')
-  }
-}
-
 /** Returns the paths of the state store and the journal. A context directory must not collide with either of them. */
 function otherStorage(settings: Settings, journal: string): string[] {
   const state = join(settings.string(`${PREFIX}.controldb-path`)!, 'state')
   const inJournal = ['identity', 'lock', 'reserve'].map(name => join(journal, name))
   return [state, join(state, 'db'), journal, ...inJournal]
-}
-
-function portsOf(services: Services) {
-  const log = services.get(Logger).child({ logger: 'io.axoniq.axonserver.localstorage' })
-  return {
-    fs: services.get(FileSystem),
-    store: services.get(KeyValueStore),
-    sequencer: services.get(Sequencer),
-    clock: services.get(Clock),
-    log,
-    randomId: randomUUID,
-    onFatal: (error: unknown): never =>
-      services
-        .get(Fatal)
-        .end(
-          'the state store has failed; exiting because the contents of the disk are uncertain. Check the disk, then restart the node',
-          error
-        )
-  }
 }

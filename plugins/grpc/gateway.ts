@@ -4,7 +4,6 @@ import {
   type Measurement,
   type MetricsSource,
   TIMED_OUT,
-  token,
   withTimeout
 } from '../../src/kernel/index.js'
 import type { CallForwarder } from '../../src/peers/index.js'
@@ -148,5 +147,3 @@ function requireOperation({ path, operation }: GrpcMethod): void {
       `The gRPC method ${path} must declare an operation, so that its callers can be authorized`
     )
 }
-
-export const GatewayToken = token<Gateway>('grpc/Gateway@1')

@@ -1,90 +1,59 @@
 import {
   Admission,
+  all,
   Clock,
+  contribute,
   definePlugin,
-  HealthCheck,
   Logger,
   MetricsSource,
+  optional,
   parseBindAddress,
-  type Services,
-  type Settings
+  provide,
+  Settings
 } from '../../src/kernel/index.js'
-import { CallForwarder, ClientMethods, NodeCalls } from '../../src/peers/index.js'
+import { GrpcEndpoint, LocalCalls, messageBytesMax } from '../../src/wire/grpc/index.js'
 import {
-  ContextGate,
-  GrpcEndpoint,
-  GrpcService,
-  LocalCalls,
-  messageBytesMax,
-  RouteResolver,
-  waitForLeaderMs
-} from '../../src/wire/grpc/index.js'
-import {
-  AccessGate,
-  activeAccessGate,
   createPortCheck,
-  fileDescriptorLimit,
   Interceptor,
   maxConnectionsForPort,
   resolvePortTls,
   Tls
 } from '../../src/wire/index.js'
-import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
+import { Gateway, type GatewayOptions } from './gateway.js'
+import { GrpcPort } from './grpc-port.js'
 import type { TransportName } from './grpc-server.js'
 
 const PREFIX = 'axoniq.axonserver'
-/** If `myelin.grpc.max-connections` is unset, a warning is logged when the file descriptor limit allows fewer clients than this. */
-const CONNECTIONS_EXPECTED = 1000
 
 /** The gRPC port for clients. It opens after all services have started and closes before they stop. */
 export default definePlugin({
   name: 'grpc',
   version: '1.0.0',
   kernel: '*',
-  requires: [Logger, Clock, Admission],
-  optional: [Tls, AccessGate, ContextGate, RouteResolver, NodeCalls, ClientMethods],
-  // Services run the interceptors, so the plugins that provide them must start before the first call.
-  collects: [Interceptor, GrpcService, HealthCheck],
-  extends: [MetricsSource],
-  provides: [GatewayToken, GrpcEndpoint, LocalCalls],
+  services: [
+    provide(
+      Gateway,
+      { tls: optional(Tls), admission: Admission, settings: Settings, clock: Clock, log: Logger },
+      ({ tls, admission, settings, clock, log }) =>
+        new Gateway({
+          ...readOptions(settings),
+          tls: resolvePortTls(tls, settings, 'grpc'),
+          clock,
+          admission,
+          log: log.child({ logger: 'io.axoniq.axonserver.grpc.Gateway' })
+        })
+    ),
+    provide(GrpcEndpoint, Gateway),
+    provide(LocalCalls, Gateway),
+    contribute(MetricsSource, Gateway)
+  ],
+  // Services run the interceptors, so the plugins that contribute them must start before the first call.
+  inject: { port: GrpcPort, interceptors: all(Interceptor) },
+  start: ({ port }) => port.open(),
+  stop: ({ port }) => port.close(),
   // Longer than the maximum `myelin.grpc.drain-timeout`, so that the drain timeout expires first.
   stopDeadlineMs: 10 * 60_000,
-  register: ({ services, settings }) => {
-    services.bind(GatewayToken, bound => {
-      const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.grpc.Gateway' })
-      return new Gateway({
-        ...readOptions(settings),
-        tls: resolvePortTls(bound, settings, 'grpc'),
-        clock: bound.get(Clock),
-        admission: bound.get(Admission),
-        log
-      })
-    })
-    services.bind(GrpcEndpoint, bound => bound.get(GatewayToken))
-    services.bind(LocalCalls, bound => bound.get(GatewayToken))
-    services.add(MetricsSource, bound => bound.get(GatewayToken))
-  },
-  check: createPortCheck('grpc'),
-  start: async ({ services, settings, log }) => {
-    warnAboutDescriptorLimit(settings, log)
-    const gate = services.find(ContextGate)
-    const served = services.all(GrpcService)
-    await services.get(GatewayToken).start({
-      services: served,
-      checks: services.all(HealthCheck),
-      gate,
-      access: activeAccessGate(services, settings),
-      forwarding: createForwarding(services, settings)
-    })
-    // Peers forward appends here until this node has transferred leadership of all its groups. The client port may be closed by then.
-    services.find(ClientMethods)?.serve(
-      served.flatMap(({ methods }) => methods),
-      gate,
-      services.find(AccessGate),
-      services.get(Admission).memory
-    )
-  },
-  stop: ({ services }) => services.get(GatewayToken).stop()
+  check: createPortCheck('grpc')
 })
 
 function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log' | 'admission'> {
@@ -99,28 +68,4 @@ function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log' |
     connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), maxConnectionsForPort('grpc')),
     drainMs: settings.number('myelin.grpc.drain-timeout')
   }
-}
-
-function warnAboutDescriptorLimit(settings: Settings, log: Logger): void {
-  const property = 'myelin.grpc.max-connections'
-  const connections = maxConnectionsForPort('grpc')
-  if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
-  log.warn(
-    { connections, openFilesMax: fileDescriptorLimit() },
-    `the open file limit allows fewer client connections than ${property}; raise the limit with ulimit -n or systemd's LimitNOFILE`
-  )
-}
-
-/** Returns undefined on a node without a cluster. */
-function createForwarding(services: Services, settings: Settings): CallForwarder | undefined {
-  const routes = services.find(RouteResolver)
-  const calls = services.find(NodeCalls)
-  if (routes === undefined || calls === undefined) return undefined
-  return new CallForwarder({
-    routes,
-    calls,
-    clock: services.get(Clock),
-    admission: services.get(Admission),
-    waitForLeaderMs: waitForLeaderMs(settings)
-  })
 }

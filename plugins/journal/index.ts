@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import {
   Clock,
+  contribute,
   counter,
   definePlugin,
   Fatal,
@@ -8,7 +9,8 @@ import {
   histogram,
   Logger,
   MetricsSource,
-  type Services,
+  provide,
+  Settings,
   yieldToEventLoop
 } from '../../src/kernel/index.js'
 import {
@@ -28,58 +30,56 @@ export default definePlugin({
   name: 'journal',
   version: '1.0.0',
   kernel: '*',
-  provides: [LogStorage, FileSystem],
-  requires: [Logger, Clock, Fatal],
-  extends: [MetricsSource],
-  register: ({ services, settings }) => {
-    services.bind(FileSystem, bound => {
-      const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.localstorage' })
+  services: [
+    provide(FileSystem, Logger, pluginLog => {
+      const log = pluginLog.child({ logger: 'io.axoniq.axonserver.localstorage' })
       return new NodeFileSystem(path =>
         log.warn(
           { path },
           'file system cannot fsync directories; if the machine that hosts the disk loses power, recently created files and the events in them may be lost'
         )
       )
-    })
-    services.bind(LogStorage, bound => {
-      const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.localstorage.journal' })
-      return new Journal({
-        fs: bound.get(FileSystem),
-        directory: resolveJournalDirectory(settings),
-        log,
-        fileBytes: settings.number('myelin.journal.segment-size'),
-        batchBytesMax: settings.number('myelin.journal.batch-bytes-max'),
-        queueBytesMax: settings.number('myelin.journal.queue-bytes-max'),
-        reserveBytes: settings.number('myelin.journal.reserve-size'),
-        newIdentity: () => randomInt(1, IDENTITY_MAX),
-        ...quickSync(settings.number('myelin.journal.quick-sync-limit'), bound.get(Clock)),
-        onFatal: error =>
-          bound
-            .get(Fatal)
-            .end(
+    }),
+    provide(
+      LogStorage,
+      { fs: FileSystem, settings: Settings, clock: Clock, log: Logger, fatal: Fatal },
+      ({ fs, settings, clock, log, fatal }) =>
+        new Journal({
+          fs,
+          directory: resolveJournalDirectory(settings),
+          log: log.child({ logger: 'io.axoniq.axonserver.localstorage.journal' }),
+          fileBytes: settings.number('myelin.journal.segment-size'),
+          batchBytesMax: settings.number('myelin.journal.batch-bytes-max'),
+          queueBytesMax: settings.number('myelin.journal.queue-bytes-max'),
+          reserveBytes: settings.number('myelin.journal.reserve-size'),
+          newIdentity: () => randomInt(1, IDENTITY_MAX),
+          ...quickSync(settings.number('myelin.journal.quick-sync-limit'), clock),
+          onFatal: error =>
+            fatal.end(
               'failed to write the journal; exiting to avoid acknowledging data that is not durable',
               error
             )
-      })
-    })
-    services.add(MetricsSource, bound => journalMetrics(bound))
-  },
-  start: async ({ services, settings, log }) => {
-    const lock = new DirectoryLock(resolveJournalDirectory(settings), {
-      clock: services.get(Clock),
-      log,
-      onLost: error =>
-        services
-          .get(Fatal)
-          .end(
-            'lost the lock on the journal directory; exiting so that two processes never write to it',
-            error
-          )
-    })
-    await lock.acquire()
-    return lock
-  },
-  stop: (_context, lock) => lock.release()
+        })
+    ),
+    provide(
+      DirectoryLock,
+      { settings: Settings, clock: Clock, log: Logger, fatal: Fatal },
+      ({ settings, clock, log, fatal }) =>
+        new DirectoryLock(resolveJournalDirectory(settings), {
+          clock,
+          log,
+          onLost: error =>
+            fatal.end(
+              'lost the lock on the journal directory; exiting so that two processes never write to it',
+              error
+            )
+        })
+    ),
+    contribute(MetricsSource, LogStorage, journalMetrics)
+  ],
+  inject: DirectoryLock,
+  start: lock => lock.acquire(),
+  stop: lock => lock.release()
 })
 
 function quickSync(limitMs: number, clock: Clock): Pick<JournalOptions, 'quickSync'> {
@@ -88,10 +88,10 @@ function quickSync(limitMs: number, clock: Clock): Pick<JournalOptions, 'quickSy
   return { quickSync: { limitMs, now: () => clock.monotonicMs(), afterSends } }
 }
 
-function journalMetrics(services: Services): MetricsSource {
+function journalMetrics(storage: LogStorage): MetricsSource {
   return {
     *measurements() {
-      const { stats } = services.get(LogStorage)
+      const { stats } = storage
       yield counter('myelin.journal.batches', 'Batches appended to the journal', stats.batches)
       yield counter('myelin.journal.syncs', 'Journal fsyncs', stats.syncs)
       yield counter(

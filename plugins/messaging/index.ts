@@ -2,16 +2,26 @@ import { randomUUID } from 'node:crypto'
 import {
   Admission,
   Clock,
+  contribute,
   definePlugin,
   HealthCheck,
   Logger,
+  lazy,
   MetricsSource,
-  type Services
+  optional,
+  provide,
+  type Resolved,
+  Settings
 } from '../../src/kernel/index.js'
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
-import { GrpcService } from '../../src/wire/grpc/index.js'
-import { createInterceptorChains, HttpRoutes, InterceptorRejections } from '../../src/wire/index.js'
+import { GrpcEndpoint, GrpcService } from '../../src/wire/grpc/index.js'
+import {
+  createInterceptorChains,
+  HttpRoutes,
+  INTERCEPTION_DEPENDENCIES,
+  InterceptorRejections
+} from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -28,72 +38,87 @@ import { clientRoutes } from './routes/client-routes.js'
 import { handlerRoutes } from './routes/handler-routes.js'
 import { processorRoutes } from './routes/processor-routes.js'
 
+const MESSAGING = {
+  calls: optional(NodeCalls),
+  // The gRPC port serves this plugin's services, so it starts later.
+  endpoint: lazy(optional(GrpcEndpoint)),
+  admission: Admission,
+  settings: Settings,
+  clock: Clock,
+  log: Logger
+}
+const SERVICE = { messaging: MessagingToken, interception: INTERCEPTION_DEPENDENCIES, log: Logger }
+const MONITORING = { messaging: MessagingToken, settings: Settings, clock: Clock }
+
 /** Provides the gRPC services, HTTP routes, health checks and metrics for commands, queries, platform streams and event processors. */
 export default definePlugin({
   name: 'messaging',
   version: '1.0.0',
   kernel: '*',
-  provides: [MessagingToken],
-  requires: [Clock, Logger, Admission],
-  optional: [NodeCalls],
-  extends: [GrpcService, HttpRoutes, NodeService, HealthCheck, MetricsSource],
-  register: ({ services, settings, log }) => {
-    const rejections = new InterceptorRejections()
-    services.add(MetricsSource, () => rejections)
-    services.bind(MessagingToken, bound => {
-      const messaging = new Messaging(messagingOptions(settings), {
-        clock: bound.get(Clock),
-        log: bound.get(Logger).child({ logger: 'io.axoniq.axonserver.message' }),
-        randomId: randomUUID,
-        random: Math.random,
-        memory: bound.get(Admission).memory,
-        node: messagingNode(settings, bound, log),
-        calls: bound.find(NodeCalls)
-      })
-      logConnections(messaging, bound.get(Logger).child({ logger: 'io.axoniq.axonserver.logging' }))
-      return messaging
-    })
-    services.add(GrpcService, bound => connectedApplicationsService(bound.get(MessagingToken)))
-    services.add(GrpcService, bound =>
-      commandService(
-        bound.get(MessagingToken).commands,
-        serveOptions(bound),
-        createInterceptorChains(bound, settings, rejections)
-      )
-    )
-    services.add(GrpcService, bound => platformService(bound.get(MessagingToken), serveOptions(bound).log))
-    services.add(GrpcService, bound =>
-      queryService(
-        bound.get(MessagingToken).queries,
-        serveOptions(bound),
-        createInterceptorChains(bound, settings, rejections)
-      )
-    )
-    services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))
-    services.add(HttpRoutes, bound => ({
-      routes: [clientRoutes, handlerRoutes, processorRoutes].flatMap(routes =>
-        routes(bound.get(MessagingToken))
-      )
-    }))
-    services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })
-    services.add(HealthCheck, bound => processorHealth(bound.get(MessagingToken)))
-    services.add(HealthCheck, bound =>
-      routerHealth('command', bound.get(MessagingToken).commands, bound.get(Clock))
-    )
-    services.add(HealthCheck, bound =>
-      routerHealth('query', bound.get(MessagingToken).queries, bound.get(Clock))
-    )
-    const withLegacyNames = settings.boolean('axoniq.axonserver.legacy-metrics-enabled')
-    services.add(MetricsSource, bound => commandMetrics(bound.get(MessagingToken).commands, withLegacyNames))
-    services.add(MetricsSource, bound => queryMetrics(bound.get(MessagingToken).queries, withLegacyNames))
-    services.add(MetricsSource, bound => connectionMetrics(bound.get(MessagingToken)))
-    services.add(MetricsSource, bound => peerMetrics(bound.get(MessagingToken)))
-  },
-  stop: ({ services }) => services.get(MessagingToken).stop()
+  services: [
+    provide(MessagingToken, MESSAGING, createMessaging),
+    provide(InterceptorRejections, {}, () => new InterceptorRejections()),
+    contribute(GrpcService, MessagingToken, connectedApplicationsService),
+    contribute(GrpcService, SERVICE, ({ messaging, interception, log }) =>
+      commandService(messaging.commands, serveOptions(messaging, log), createInterceptorChains(interception))
+    ),
+    contribute(GrpcService, SERVICE, ({ messaging, log }) =>
+      platformService(messaging, serveOptions(messaging, log).log)
+    ),
+    contribute(GrpcService, SERVICE, ({ messaging, interception, log }) =>
+      queryService(messaging.queries, serveOptions(messaging, log), createInterceptorChains(interception))
+    ),
+    contribute(GrpcService, MessagingToken, processorAdminService),
+    contribute(HttpRoutes, MessagingToken, messaging => ({
+      routes: [clientRoutes, handlerRoutes, processorRoutes].flatMap(routes => routes(messaging))
+    })),
+    contribute(NodeService, MessagingToken, ({ peers }) => peers ?? false),
+    contribute(HealthCheck, MessagingToken, processorHealth),
+    contribute(HealthCheck, MONITORING, ({ messaging, clock }) =>
+      routerHealth('command', messaging.commands, clock)
+    ),
+    contribute(HealthCheck, MONITORING, ({ messaging, clock }) =>
+      routerHealth('query', messaging.queries, clock)
+    ),
+    contribute(MetricsSource, InterceptorRejections),
+    contribute(MetricsSource, MONITORING, ({ messaging, settings }) =>
+      commandMetrics(messaging.commands, withLegacyNames(settings))
+    ),
+    contribute(MetricsSource, MONITORING, ({ messaging, settings }) =>
+      queryMetrics(messaging.queries, withLegacyNames(settings))
+    ),
+    contribute(MetricsSource, MessagingToken, connectionMetrics),
+    contribute(MetricsSource, MessagingToken, peerMetrics)
+  ],
+  inject: MessagingToken,
+  stop: messaging => messaging.stop()
 })
 
-function serveOptions(services: Services) {
-  const log = services.get(Logger).child({ logger: 'io.axoniq.axonserver.grpc' })
-  const { node, scheduler } = services.get(MessagingToken)
-  return { nodeName: node.name, log, scheduler }
+function createMessaging({
+  calls,
+  endpoint,
+  admission,
+  settings,
+  clock,
+  log
+}: Resolved<typeof MESSAGING>): Messaging {
+  const messaging = new Messaging(messagingOptions(settings), {
+    clock,
+    log: log.child({ logger: 'io.axoniq.axonserver.message' }),
+    randomId: randomUUID,
+    random: Math.random,
+    memory: admission.memory,
+    node: messagingNode(settings, endpoint, log),
+    calls
+  })
+  logConnections(messaging, log.child({ logger: 'io.axoniq.axonserver.logging' }))
+  return messaging
+}
+
+function serveOptions({ node, scheduler }: Messaging, log: Logger) {
+  return { nodeName: node.name, log: log.child({ logger: 'io.axoniq.axonserver.grpc' }), scheduler }
+}
+
+function withLegacyNames(settings: Settings): boolean {
+  return settings.boolean('axoniq.axonserver.legacy-metrics-enabled')
 }

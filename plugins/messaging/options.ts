@@ -1,9 +1,9 @@
 import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
-import { type Logger, nodeIdentity, type Services, type Settings } from '../../src/kernel/index.js'
+import { type Logger, nodeIdentity, type Settings } from '../../src/kernel/index.js'
 import type { MessagingNode, MessagingOptions, PeerOptions } from '../../src/messaging/index.js'
 import { CALL_LIMITS } from '../../src/peers/index.js'
-import { GrpcEndpoint, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { type GrpcEndpoint, messageBytesMax } from '../../src/wire/grpc/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const GIBIBYTE = 1024 ** 3
@@ -92,7 +92,11 @@ function peerOptions(settings: Settings): PeerOptions {
  * Returns the name and addresses that this node advertises to clients. If the gRPC port is configured as 0, the actual port is known only
  * once the listener has started.
  */
-export function messagingNode(settings: Settings, services: Services, log: Logger): MessagingNode {
+export function messagingNode(
+  settings: Settings,
+  endpoint: () => GrpcEndpoint | undefined,
+  log: Logger
+): MessagingNode {
   const { name, advertisedHost, internalAdvertisedHost, warnings } = nodeIdentity(settings, hostname())
   for (const warning of warnings) log.warn(warning)
   const configuredPort = settings.number(`${PREFIX}.port`)
@@ -100,7 +104,7 @@ export function messagingNode(settings: Settings, services: Services, log: Logge
     name,
     hostName: advertisedHost,
     get grpcPort() {
-      return configuredPort === 0 ? (services.find(GrpcEndpoint)?.port ?? 0) : configuredPort
+      return configuredPort === 0 ? (endpoint()?.port ?? 0) : configuredPort
     },
     httpPort: settings.number('server.port'),
     internalHostName: internalAdvertisedHost,

@@ -2,16 +2,20 @@ import { randomInt, randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { TransportToken } from '../../src/consensus/index.js'
 import {
+  all,
   Clock,
+  contribute,
   definePlugin,
   HealthCheck,
   KernelInfo,
   Logger,
+  lazy,
   MetricsSource,
   nodeIdentity,
+  optional,
   parseBindAddress,
-  type Settings,
-  token
+  provide,
+  Settings
 } from '../../src/kernel/index.js'
 import {
   ClientMethods,
@@ -27,42 +31,44 @@ import { PeerNetwork, type PeerNetworkOptions } from './peer-network.js'
 
 const PREFIX = 'axoniq.axonserver'
 const INCARNATION_MAX = 2 ** 47
-const PeerNetworkToken = token<PeerNetwork>('peers/PeerNetwork@1')
 
 /** Provides the internal port and the connections to other nodes. */
 export default definePlugin({
   name: 'peers',
   version: '1.0.0',
   kernel: '*',
-  provides: [PeerNetworkToken, PeerConnectivity, NodeCalls, ClientMethods, TransportToken],
-  requires: [Logger, Clock, KernelInfo],
-  optional: [Tls],
-  extends: [HealthCheck, MetricsSource],
-  register: ({ services, settings }) => {
-    services.bind(PeerNetworkToken, bound => {
-      const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster.transport' })
-      const tls = resolvePortTls(bound, settings, 'internal')
-      const openSocket = tls && ((address: PeerAddress) => bound.get(Tls).connect(address))
-      return new PeerNetwork({ ...readOptions(settings), tls, openSocket, clock: bound.get(Clock), log })
-    })
-    services.bind(PeerConnectivity, bound => bound.get(PeerNetworkToken))
-    services.bind(NodeCalls, bound => bound.get(PeerNetworkToken).calls)
-    services.bind(ClientMethods, bound => bound.get(PeerNetworkToken).methods)
-    services.bind(TransportToken, bound => bound.get(PeerNetworkToken).transport)
-    services.add(HealthCheck, bound => peersHealth(bound.get(PeerNetworkToken)))
-    services.add(MetricsSource, bound => peerMetrics(bound.get(PeerNetworkToken)))
-  },
-  check: createPortCheck('internal'),
-  start: async ({ services }) => {
-    const network = services.get(PeerNetworkToken)
-    const info = services.get(KernelInfo)
-    // Resolved lazily, because the plugins that provide a `NodeService` depend on this one and start after it.
+  services: [
+    provide(
+      PeerNetwork,
+      { provider: optional(Tls), settings: Settings, clock: Clock, log: Logger },
+      ({ provider, settings, clock, log }) => {
+        const tls = resolvePortTls(provider, settings, 'internal')
+        return new PeerNetwork({
+          ...readOptions(settings),
+          tls,
+          openSocket: tls && ((address: PeerAddress) => provider!.connect(address)),
+          clock,
+          log: log.child({ logger: 'io.axoniq.axonserver.cluster.transport' })
+        })
+      }
+    ),
+    provide(PeerConnectivity, PeerNetwork),
+    provide(NodeCalls, PeerNetwork, network => network.calls),
+    provide(ClientMethods, PeerNetwork, network => network.methods),
+    provide(TransportToken, PeerNetwork, network => network.transport),
+    contribute(HealthCheck, PeerNetwork, peersHealth),
+    contribute(MetricsSource, PeerNetwork, peerMetrics)
+  ],
+  // The plugins that contribute a `NodeService` depend on this one, and start after it.
+  inject: { network: PeerNetwork, services: lazy(all(NodeService)), info: KernelInfo },
+  start: async ({ network, services, info }) => {
     network.methods.serveNodes(() =>
-      info.phase === 'starting' ? undefined : services.all(NodeService).flatMap(({ methods }) => methods)
+      info.phase === 'starting' ? undefined : services().flatMap(({ methods }) => methods)
     )
     await network.listen()
   },
-  stop: ({ services }) => services.get(PeerNetworkToken).close()
+  stop: ({ network }) => network.close(),
+  check: createPortCheck('internal')
 })
 
 function readOptions(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'> {

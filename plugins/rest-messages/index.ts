@@ -1,4 +1,4 @@
-import { Clock, definePlugin } from '../../src/kernel/index.js'
+import { all, Clock, contribute, definePlugin } from '../../src/kernel/index.js'
 import { LocalCalls, RestRouteFactory } from '../../src/wire/grpc/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { appendRoutes } from './append-routes.js'
@@ -11,13 +11,15 @@ export default definePlugin({
   name: 'rest-messages',
   version: '1.0.0',
   kernel: '*',
-  requires: [LocalCalls, Clock],
-  extends: [HttpRoutes],
-  register: ({ services }) => {
-    services.add(HttpRoutes, bound => ({
-      routes: [readRoutes, appendRoutes, searchRoute, ...bound.all(RestRouteFactory), dispatchRoutes].flatMap(
-        routes => routes(bound.get(LocalCalls), bound.get(Clock))
-      )
-    }))
-  }
+  services: [
+    contribute(
+      HttpRoutes,
+      { calls: LocalCalls, others: all(RestRouteFactory), clock: Clock },
+      ({ calls, others, clock }) => ({
+        routes: [readRoutes, appendRoutes, searchRoute, ...others, dispatchRoutes].flatMap(routes =>
+          routes(calls, clock)
+        )
+      })
+    )
+  ]
 })

@@ -1,7 +1,15 @@
 import { join } from 'node:path'
-import { definePlugin, HealthCheck, Logger, MetricsSource, type Services } from '../../src/kernel/index.js'
+import {
+  contribute,
+  definePlugin,
+  HealthCheck,
+  Logger,
+  MetricsSource,
+  provide,
+  Settings
+} from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore } from '../../src/storage/index.js'
-import type { EngineStore } from './engine-store.js'
+import { EngineStore } from './engine-store.js'
 import { stateStoreHealth } from './health.js'
 import { stateStoreMetrics } from './metrics.js'
 import { createStateStore } from './open-state-store.js'
@@ -13,25 +21,20 @@ export default definePlugin({
   name: 'rocksdb',
   version: VERSION,
   kernel: '*',
-  provides: [KeyValueStore],
-  requires: [FileSystem, Logger],
-  extends: [HealthCheck, MetricsSource],
-  register: ({ services, settings }) => {
-    services.bind(KeyValueStore, bound =>
+  services: [
+    provide(EngineStore, { settings: Settings, fs: FileSystem, log: Logger }, ({ settings, fs, log }) =>
       createStateStore({
         directory: join(settings.string('axoniq.axonserver.controldb-path')!, 'state'),
         engine: settings.string('myelin.storage.engine') ?? 'auto',
         createdBy: `myelin, plugin rocksdb ${VERSION}`,
-        fs: bound.get(FileSystem),
-        log: bound.get(Logger).child({ logger: 'io.axoniq.axonserver.localstorage.state' })
+        fs,
+        log: log.child({ logger: 'io.axoniq.axonserver.localstorage.state' })
       })
-    )
-    services.add(HealthCheck, bound => stateStoreHealth(storeOf(bound)))
-    services.add(MetricsSource, bound => stateStoreMetrics(storeOf(bound)))
-  },
-  stop: ({ services }) => storeOf(services).close()
+    ),
+    provide(KeyValueStore, EngineStore),
+    contribute(HealthCheck, EngineStore, stateStoreHealth),
+    contribute(MetricsSource, EngineStore, stateStoreMetrics)
+  ],
+  inject: EngineStore,
+  stop: store => store.close()
 })
-
-function storeOf(services: Services): EngineStore {
-  return services.get(KeyValueStore) as EngineStore
-}

@@ -1,49 +1,51 @@
 import { EventSelector, type EventStore, EventStoreToken } from '../../src/eventstore/index.js'
-import { Admission, Clock, definePlugin, MetricsSource, type Settings } from '../../src/kernel/index.js'
+import {
+  Admission,
+  Clock,
+  contribute,
+  definePlugin,
+  MetricsSource,
+  provide,
+  Settings
+} from '../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
-import { MemoryMonitor, MemoryMonitorToken } from './memory-monitor.js'
-import { PooledEventSelector, PooledEventSelectorToken } from './pooled-event-selector.js'
+import { MemoryMonitor } from './memory-monitor.js'
+import { PooledEventSelector } from './pooled-event-selector.js'
 import { decodeSearchRequest, SearchCall } from './search-call.js'
-import { type SearchLimits, SearchManager, SearchManagerToken } from './search-manager.js'
+import { type SearchLimits, SearchManager } from './search-manager.js'
 
 /** Provides event and snapshot search (EventStore.QueryEvents), and evaluates the filters of persistent streams. */
 export default definePlugin({
   name: 'search',
   version: '1.0.0',
   kernel: '*',
-  provides: [MemoryMonitorToken, SearchManagerToken, PooledEventSelectorToken],
-  requires: [EventStoreToken, Clock, Admission],
-  extends: [GrpcService, MetricsSource, EventSelector],
-  register: ({ services, settings }) => {
-    services.bind(MemoryMonitorToken, () => new MemoryMonitor(limitsOf(settings).rssBytesMax))
-    services.bind(
-      SearchManagerToken,
-      bound =>
-        new SearchManager(
-          limitsOf(settings),
-          bound.get(Clock),
-          bound.get(Admission),
-          bound.get(MemoryMonitorToken)
-        )
-    )
-    services.add(GrpcService, bound =>
-      searchService(bound.get(EventStoreToken), bound.get(SearchManagerToken))
-    )
-    services.add(MetricsSource, bound => bound.get(SearchManagerToken))
-    const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
-    services.bind(
-      PooledEventSelectorToken,
-      bound =>
-        new PooledEventSelector(
-          { ...limitsOf(settings), evaluatorsMax },
-          bound.get(Clock),
-          bound.get(MemoryMonitorToken)
-        )
-    )
-    services.add(EventSelector, bound => bound.get(PooledEventSelectorToken))
-    services.add(MetricsSource, bound => bound.get(PooledEventSelectorToken))
-  },
-  stop: ({ services }) => services.get(PooledEventSelectorToken).stop()
+  services: [
+    provide(MemoryMonitor, Settings, settings => new MemoryMonitor(limitsOf(settings).rssBytesMax)),
+    provide(
+      SearchManager,
+      { settings: Settings, clock: Clock, admission: Admission, monitor: MemoryMonitor },
+      ({ settings, clock, admission, monitor }) =>
+        new SearchManager(limitsOf(settings), clock, admission, monitor)
+    ),
+    provide(
+      PooledEventSelector,
+      { settings: Settings, clock: Clock, monitor: MemoryMonitor },
+      ({ settings, clock, monitor }) => {
+        const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
+        return new PooledEventSelector({ ...limitsOf(settings), evaluatorsMax }, clock, monitor)
+      }
+    ),
+    contribute(
+      GrpcService,
+      { eventStore: EventStoreToken, searches: SearchManager },
+      ({ eventStore, searches }) => searchService(eventStore, searches)
+    ),
+    contribute(EventSelector, PooledEventSelector),
+    contribute(MetricsSource, SearchManager),
+    contribute(MetricsSource, PooledEventSelector)
+  ],
+  inject: PooledEventSelector,
+  stop: selector => selector.stop()
 })
 
 function searchService(eventStore: EventStore, searches: SearchManager): GrpcService {

@@ -1,4 +1,3 @@
-import { token } from '../../src/kernel/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import type { Evaluator } from './evaluator.js'
 
@@ -59,5 +58,3 @@ export class MemoryMonitor {
     )
   }
 }
-
-export const MemoryMonitorToken = token<MemoryMonitor>('search/MemoryMonitor@1')

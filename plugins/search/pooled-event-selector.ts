@@ -5,7 +5,6 @@ import {
   gauge,
   type Measurement,
   type MetricsSource,
-  token,
   unlimitedReservation
 } from '../../src/kernel/index.js'
 import type { Selection } from '../../src/search/index.js'
@@ -178,5 +177,3 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
 function isTooCostly(error: unknown): error is ServerError {
   return error instanceof ServerError && (error.code === 'AXONIQ-2511' || error.code === 'AXONIQ-2002')
 }
-
-export const PooledEventSelectorToken = token<PooledEventSelector>('search/StreamSelector@1')

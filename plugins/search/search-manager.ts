@@ -8,8 +8,7 @@ import {
   type Owner,
   type Reservation,
   type SharedResource,
-  type Timer,
-  token
+  type Timer
 } from '../../src/kernel/index.js'
 import type { SearchOptions } from '../../src/search/index.js'
 import { admit, ServerError } from '../../src/wire/index.js'
@@ -163,5 +162,3 @@ export class SearchManager implements MetricsSource {
     return spare?.evaluator
   }
 }
-
-export const SearchManagerToken = token<SearchManager>('search/Searches@1')

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { type Clock, type Logger, type Settings, token } from '../../src/kernel/index.js'
+import type { Clock, Logger, Settings } from '../../src/kernel/index.js'
 import { findTlsEnablingProperty, type PortTls, type Tls, type TlsPort } from '../../src/wire/index.js'
 import { dialTls } from './dial.js'
 import { parseTlsMaterial, readTlsFiles } from './material/material.js'
@@ -62,8 +62,6 @@ function adviseNewerNode(log: Logger): void {
     'this Node.js version no longer receives security fixes; upgrade if the ports are reachable from untrusted networks'
   )
 }
-
-export const TlsPortsToken = token<TlsPorts>('tls/TlsPorts@1')
 
 /** Returns whether the settings enable TLS for gRPC or HTTP. */
 export function isTlsEnabled(settings: Settings): boolean {

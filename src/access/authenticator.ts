@@ -1,4 +1,4 @@
-import { token } from '../kernel/index.js'
+import { extensionPoint } from '../kernel/index.js'
 import type { Credentials } from '../wire/index.js'
 
 /** Extension point for authenticating gRPC and HTTP callers that are not registered as applications or users. */
@@ -14,7 +14,7 @@ export interface Authenticator {
   authenticate(request: AuthenticationRequest): Principal | undefined | Promise<Principal | undefined>
 }
 
-export const Authenticator = token<Authenticator>('access/Authenticator@1')
+export const Authenticator = extensionPoint<Authenticator>('access/Authenticator@1')
 
 /** The credentials to verify: either `user` and `password`, or at least one of `token`, `authorization` and `certificate`. */
 export interface AuthenticationRequest extends Credentials {

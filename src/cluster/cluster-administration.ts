@@ -50,7 +50,7 @@ export class ClusterAdministration implements Administration {
   constructor(private readonly options: ClusterAdministrationOptions) {}
 
   get node(): string {
-    return this.options.cluster.router.node
+    return this.options.cluster.view.node
   }
 
   get cluster(): string | undefined {

@@ -11,11 +11,8 @@ export interface ClusterOptions
   extends NodeServices,
     Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
   readonly calls: NodeCalls
-  /** Disconnects the clients of a context that this node no longer serves. `isElsewhere` is true if other nodes still serve it. */
-  readonly messaging: { closeContext(name: string, isElsewhere: boolean): void }
   /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
   readonly schema?: FieldVersions | undefined
-  readonly backupsServeMessages: boolean
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
   readonly formation?: Readonly<FormationStatus>

@@ -1,4 +1,4 @@
-import type { Timer } from '../kernel/index.js'
+import { type Timer, token } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { type ClusterComponents, createComponents } from './components.js'
@@ -14,7 +14,7 @@ const POLL_MS = 1000
 export class Cluster {
   readonly admin: ClusterComponents['admin']
   readonly changes: ClusterComponents['changes']
-  readonly router: ClusterComponents['router']
+  readonly view: ClusterComponents['view']
   readonly reports: ClusterComponents['reports']
   readonly retention: ClusterComponents['retention']
   readonly repair: ClusterComponents['repair']
@@ -31,8 +31,7 @@ export class Cluster {
   readonly #startup: ClusterStartup
   readonly #timer: Timer
   readonly #listeners = new Set<() => void>()
-  /** The contexts whose clients may connect to this node. */
-  #served: ReadonlySet<string> = new Set()
+  readonly #metadataListeners = new Set<() => void>()
   #isLeaving = false
   #isStopped = false
 
@@ -48,7 +47,7 @@ export class Cluster {
     this.#components = components
     this.admin = components.admin
     this.changes = components.changes
-    this.router = components.router
+    this.view = components.view
     this.reports = components.reports
     this.retention = components.retention
     this.repair = components.repair
@@ -112,6 +111,12 @@ export class Cluster {
     return transferLeadership(record, to, { ...this.#components.common, reports: this.reports })
   }
 
+  /** Registers a listener that runs when the metadata has changed, before this node opens or removes any replica because of it. */
+  onMetadataChange(listener: () => void): void {
+    this.#metadataListeners.add(listener)
+  }
+
+  /** Registers a listener that runs once this node has acted on a metadata change, and when a peer or the leader of `_admin` changes. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener)
   }
@@ -125,8 +130,7 @@ export class Cluster {
 
   /** Reconciles this node with a committed metadata change, whichever node proposed it. */
   async #reconcile(): Promise<void> {
-    this.#components.topology.update()
-    this.#updateServedContexts()
+    this.#publishMetadata()
     await this.#components.local.reconcile()
     this.reports.notify()
     this.#notify()
@@ -134,8 +138,7 @@ export class Cluster {
 
   /** Publishes the current metadata to the peer network, the clients and the listeners. */
   #publish(): void {
-    this.#components.topology.update()
-    this.#updateServedContexts()
+    this.#publishMetadata()
     this.#notify()
   }
 
@@ -143,16 +146,9 @@ export class Cluster {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Disconnects the clients of contexts that this node no longer serves, so that they reconnect to other nodes. */
-  #updateServedContexts(): void {
-    const { metadata } = this.admin
-    const isAlone = metadata.nodes.length === 0
-    const served = metadata.contexts.filter(context => isAlone || this.router.servesMessages(context))
-    const names = new Set(served.map(({ name }) => name))
-    for (const name of this.#served) {
-      if (!names.has(name)) this.options.messaging.closeContext(name, metadata.find(name) !== undefined)
-    }
-    this.#served = names
+  #publishMetadata(): void {
+    this.#components.topology.update()
+    for (const listener of this.#metadataListeners) listener()
   }
 
   #poll(): void {
@@ -174,7 +170,7 @@ export class Cluster {
       return
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
     // The leader disconnects a node as soon as the node's record is deleted, so Raft's removal notification may never arrive.
-    if (metadata.wasNodeRemoved(this.router.node, ownId)) void this.#leave()
+    if (metadata.wasNodeRemoved(this.view.node, ownId)) void this.#leave()
     // A member misses the notification if it is removed while disconnected, or before it receives the metadata. It therefore polls.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
       void isMemberRemoved(ADMIN_GROUP, ownId, common).then(isRemoved => {
@@ -192,7 +188,7 @@ export class Cluster {
     const isRetry = this.admin.membershipState?.kind === 'leaving'
     if (!asNew && !isRetry)
       log.warn(
-        { name: this.router.node },
+        { name: this.view.node },
         'this node was removed from its cluster and no longer has any contexts; to use it again, run "myelin register-node"'
       )
     try {
@@ -207,3 +203,5 @@ export class Cluster {
     }
   }
 }
+
+export const ClusterToken = token<Cluster>('cluster/Cluster@1')

@@ -27,7 +27,7 @@ import { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
 import { PreservedStoreVerifier } from './replicas/preserved/store-verifier.js'
 import { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
 import { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
-import { ContextRouter } from './routing/context-router.js'
+import type { ClusterView } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ContextFailure, type SplitBrainReport } from './rpc/protocol.js'
@@ -148,7 +148,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     attest: (other, call) =>
       other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call)
   })
-  const router = new ContextRouter({ ...common, ownName, local, reports })
+  const view: ClusterView = { ...common, ownName, local, reports }
 
   // Background work on the groups.
   const replication = new ReplicationMonitor(common)
@@ -212,11 +212,11 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifecycleHo
     replication,
     reports,
     retention,
-    router,
     running,
     service,
     storeSelector,
-    topology
+    topology,
+    view
   }
 }
 

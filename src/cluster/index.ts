@@ -8,7 +8,7 @@ export {
   type RemovalOptions
 } from './administration.js'
 export { createBalancingPlan } from './balancing-plan.js'
-export { Cluster } from './cluster.js'
+export { Cluster, ClusterToken } from './cluster.js'
 export { ClusterAdministration } from './cluster-administration.js'
 export { ComponentMonitor } from './health/component-monitor.js'
 export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor.js'
@@ -17,7 +17,6 @@ export { autocluster, FormationStatus } from './membership/autocluster.js'
 export type { BootstrapGuard } from './membership/bootstrap-guard.js'
 export type { JoinOptions } from './membership/joiner.js'
 export { RecoveryFile } from './membership/recovery-file.js'
-export { createMessagingPeers } from './messaging-peers.js'
 export { BackedUpMetadata, toSingleNodePosition } from './metadata/backed-up-metadata.js'
 export {
   DELETED_EVENTS_PROPERTY,
@@ -30,12 +29,18 @@ export { MarkerFiles } from './metadata/marker-files.js'
 export { NODE_ROLES } from './metadata/members.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName, isValidName } from './metadata/names.js'
 export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
-export type { NodeAndRole, NodeDescription, RecoveryRecord } from './metadata/records.js'
+export {
+  type NodeAndRole,
+  type NodeDescription,
+  type RecoveryRecord,
+  toNodeInfo
+} from './metadata/records.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'
 export type { ClusterRepair } from './repair/cluster-repair.js'
 export { LastBackup } from './repair/last-backup.js'
 export type { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
+export { ContextRouter } from './routing/context-router.js'
 export { LAG_THRESHOLD_MS } from './routing/node-reports.js'
 export type { ReplicaSummary } from './rpc/protocol.js'

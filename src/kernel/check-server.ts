@@ -1,6 +1,7 @@
 import { type ConfigCheckOutput, checkConfiguration } from './config/check.js'
 import { type ConfigLoadOptions, readConfiguration } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
+import { wiringOf } from './di/wiring.js'
 import { KernelError } from './kernel-error.js'
 import { selectPlugins } from './loader/select-plugins.js'
 import type { CheckContext, Findings, Plugin, PropertyDeclaration } from './plugin.js'
@@ -46,7 +47,7 @@ async function runPluginChecks(plugins: readonly Plugin[], options: ConfigLoadOp
   if (checks.length === 0) return { problems: [], warnings: [], notes: [] }
   const { settings } = readConfiguration(options)
   const context: CheckContext = {
-    isProvided: service => plugins.some(({ provides }) => provides?.includes(service))
+    isProvided: service => plugins.some(plugin => wiringOf(plugin).provides.includes(service))
   }
   const results = await Promise.all(checks.map(check => check(settings, context)))
   return {

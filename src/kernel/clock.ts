@@ -1,4 +1,4 @@
-import { token } from './token.js'
+import { token } from './di/token.js'
 
 /** A handle for cancelling a scheduled task. */
 export interface Timer {

@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs'
+import { token } from './di/token.js'
 import { reasonOf } from './kernel-error.js'
 import type { Logger } from './logger.js'
-import { token } from './token.js'
 
 /** Lets a plugin terminate the process when it is unsafe to continue, for example when the state of the disk is unknown. */
 export interface Fatal {

@@ -1,5 +1,5 @@
+import { extensionPoint } from './di/token.js'
 import type { ProblemKind } from './finding-kinds.js'
-import { token } from './token.js'
 
 export type HealthStatus = 'UP' | 'WARN' | 'DOWN' | 'OUT_OF_SERVICE' | 'UNKNOWN'
 
@@ -14,7 +14,7 @@ export interface HealthCheck {
   check(): Health | Promise<Health>
 }
 
-export const HealthCheck = token<HealthCheck>('kernel/HealthCheck@1')
+export const HealthCheck = extensionPoint<HealthCheck>('kernel/HealthCheck@1')
 
 /** The result of a health check. Create it with `healthOf`, so that the status and the problems agree. */
 export interface Health {

@@ -38,6 +38,9 @@ export { isEndpointAvailable } from './config/security/actuator-access.js'
 export { findMtlsBypasses } from './config/security/exposures.js'
 export { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './config/security/tls-settings.js'
 export { type TrustedProxies, trustedProxies } from './config/security/trusted-proxies.js'
+export { type Binding, contribute, provide } from './di/binding.js'
+export { all, lazy, optional, type Resolved } from './di/dependency.js'
+export { extensionPoint, token } from './di/token.js'
 export { BUCKET_BOUNDS_MS, DurationHistogram } from './duration-histogram.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
@@ -62,17 +65,8 @@ export {
   type Measurement,
   MetricsSource
 } from './observability.js'
-export {
-  type CheckContext,
-  definePlugin,
-  type Findings,
-  type Plugin,
-  type PluginContext,
-  type ServiceRegistry,
-  type Services
-} from './plugin.js'
+export { type CheckContext, definePlugin, type Findings, type Plugin } from './plugin.js'
 export { readBundledFile, readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
 export { Settings } from './settings.js'
 export { shellQuote } from './shell-quote.js'
-export { token } from './token.js'

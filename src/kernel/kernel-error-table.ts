@@ -61,6 +61,12 @@ export const KERNEL_ERRORS = {
     message: 'Plugin {plugin} was built for Myelin {range}, but this is Myelin {version}.',
     remedy: 'Install a release of the plugin that is compatible with this version of Myelin.'
   },
+  KERNEL_PLUGIN_OUTDATED: {
+    title: 'A plugin uses the plugin API of an earlier release',
+    message: 'Plugin {plugin} uses the plugin API of Myelin 0.3: it has the fields {fields} ({file}).',
+    remedy:
+      'Install a newer release of the plugin, or port it as described under "Migrating a plugin" in CHANGELOG.md.'
+  },
   KERNEL_PLUGIN_DUPLICATE: {
     title: 'Two plugins have the same name',
     message: 'Two plugins are named {plugin}: {first} and {second}.',
@@ -69,8 +75,17 @@ export const KERNEL_ERRORS = {
   KERNEL_PLUGIN_CYCLE: {
     title: 'Plugins have a circular dependency',
     message: 'The plugins have a circular dependency: {cycle} ({reasons}).',
-    remedy:
-      'Remove one of these plugins from myelin.plugins, or change one of them to look up the service later, as an optional dependency.'
+    remedy: 'Remove one of these plugins from myelin.plugins, or wrap one of these dependencies in lazy().'
+  },
+  KERNEL_DEPENDENCY_INVALID: {
+    title: 'A plugin declares an invalid dependency or binding',
+    message: 'Plugin {plugin} has an error in {where}: {problem}.',
+    remedy: '{remedy}.'
+  },
+  KERNEL_SERVICE_VERSION: {
+    title: 'A plugin was built for a different version of a service',
+    message: 'Plugin {plugin} was built for {service}, but this server has {available}.',
+    remedy: 'Install a release of the plugin that was built for {available}.'
   },
   KERNEL_SERVICE_MISSING: {
     title: 'A plugin requires a service that no plugin provides',
@@ -91,44 +106,32 @@ export const KERNEL_ERRORS = {
   KERNEL_SERVICE_RESERVED: {
     title: 'A plugin provides a service that is reserved for the kernel',
     message: 'Plugin {plugin} provides the service {service}, which is reserved for the kernel.',
-    remedy: 'Remove the service from the plugin\'s "provides" list.'
-  },
-  KERNEL_SERVICE_UNBOUND: {
-    title: 'A plugin did not bind a service that it declares',
-    message: 'Plugin {plugin} lists the service {service} in "provides", but did not bind it in register().',
-    remedy: 'Bind the service in register(), or remove it from "provides".'
-  },
-  KERNEL_SERVICE_UNPROMISED: {
-    title: 'A plugin binds a service that it did not declare',
-    message: 'Plugin {plugin} binds {service}, which is not in its "{list}" list.',
-    remedy: 'Add the token to "{list}", which determines the order in which plugins start.'
+    remedy: "Remove that binding from the plugin's services."
   },
   KERNEL_SERVICE_BOUND_TWICE: {
-    title: 'A service is bound twice',
-    message: 'The service {service} is already bound.',
-    remedy: 'Bind each service only once. For multiple contributions, use add() with an extension point.'
+    title: 'A plugin provides a service twice',
+    message: 'Plugin {plugin} provides the service {service} twice.',
+    remedy: 'Remove one of the bindings. For several instances, contribute to an extension point.'
   },
   KERNEL_SERVICE_UNKNOWN: {
-    title: 'A requested service is not bound',
-    message: 'The service {service} is not bound.',
-    remedy:
-      'List the service in "requires" to detect this at startup. If the service is optional, list it in "optional" and look it up with find().'
+    title: 'A test or tool asked the kernel for a service that no plugin provides',
+    message: 'No plugin provides the service {service}.',
+    remedy: 'Load a plugin that provides it, or resolve optional({service}).'
   },
   KERNEL_SERVICE_CIRCULAR: {
-    title: 'Service factories have a circular dependency',
-    message: 'The service factories have a circular dependency: {cycle}.',
-    remedy: 'Look up one of the services later, in start() or on first use.'
+    title: 'Services have a circular dependency',
+    message: 'A service of plugin {plugin} depends on itself: {cycle}.',
+    remedy: 'Wrap one of these dependencies in lazy(), and call it only after the service has been created.'
+  },
+  KERNEL_SERVICE_FAILED: {
+    title: 'A plugin failed to create a service',
+    message: 'Plugin {plugin} failed to create {service}: {reason}.',
+    remedy: 'Fix the cause and start the server again. To see the stack trace, run: myelin start --explain'
   },
   KERNEL_PROPERTY_CLASH: {
     title: 'A property has two owners',
     message: 'The property {property} of plugin {plugin} already belongs to {owner}.',
     remedy: 'Give the property a unique name, for example by prefixing it with the name of the plugin.'
-  },
-  KERNEL_REGISTER_FAILED: {
-    title: 'A plugin failed to register',
-    message: 'Plugin {plugin} failed to register: {reason}.',
-    remedy:
-      'Fix the plugin or its properties, or remove it from myelin.plugins. To see the stack trace, run: myelin start --explain'
   },
   KERNEL_START_FAILED: {
     title: 'A plugin failed to start',

@@ -26,8 +26,12 @@ export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends
   }
 }
 
-/** Wraps an error thrown by a plugin's `register`, `start` or `stop`. */
-export function pluginError(code: KernelErrorCode & `${string}_FAILED`, plugin: string, cause: unknown) {
+/** Wraps an error thrown by a plugin's `preflight`, `start` or `stop`. */
+export function pluginError(
+  code: 'KERNEL_START_FAILED' | 'KERNEL_STOP_FAILED',
+  plugin: string,
+  cause: unknown
+) {
   return new KernelError(code, { plugin, reason: reasonOf(cause) }, { cause })
 }
 

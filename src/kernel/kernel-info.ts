@@ -1,6 +1,8 @@
-import { token } from './token.js'
+import { token } from './di/token.js'
 
 export type KernelPhase = 'starting' | 'ready' | 'stopping'
+
+export const BUILT_IN_ORIGIN = 'built-in'
 
 export interface PluginInfo {
   readonly name: string

@@ -3,27 +3,26 @@ import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
 import { ConfigurationReport } from './config/effective.js'
 import { type ProcessEnvironment, readFinalConfiguration, readInitialConfiguration } from './configure.js'
-import { Container } from './container.js'
+import { Container } from './di/container.js'
+import type { Token } from './di/token.js'
 import { createProcessFatal, Fatal } from './fatal.js'
 import { HealthCheck } from './health.js'
 import { KernelError } from './kernel-error.js'
-import { KernelInfo, type KernelPhase } from './kernel-info.js'
+import { BUILT_IN_ORIGIN, KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
-import { PluginRunner } from './lifecycle/plugin-runner.js'
-import { registerPlugins } from './lifecycle/register-plugins.js'
+import { PluginRunner, type RegisteredPlugin } from './lifecycle/plugin-runner.js'
 import { type PluginSelection, selectPlugins } from './loader/select-plugins.js'
 import { Logger } from './logger.js'
 import { createLogger, LoggerControl, type LogStream } from './logging/index.js'
 import { MetricsSource } from './observability.js'
-import type { Plugin, Services } from './plugin.js'
+import type { Plugin } from './plugin.js'
 import { PROTOCOL_VERSION, readProduct } from './product.js'
 import { Settings } from './settings.js'
-import type { Token } from './token.js'
 
 export interface KernelOptions extends ProcessEnvironment {
   /** The plugins to load, overriding `myelin.plugins`. */
   readonly plugins?: readonly (string | Plugin)[]
-  /** Services to bind before any plugin registers, for programs that embed the kernel. */
+  /** Services that need no plugin, for programs that embed the kernel. */
   readonly services?: readonly ServiceInstance[]
   readonly clock?: Clock
   /** Replaces the default `Fatal`, which exits the process. */
@@ -46,6 +45,9 @@ const PLUGIN_LOGGER = 'io.axoniq.axonserver.plugin'
 export class Kernel {
   readonly log: Logger
   readonly #container = new Container()
+  /** Resolves shared services, for tests and for tools that embed the kernel. Plugins declare their dependencies instead. */
+  readonly resolve = this.#container.resolve
+  readonly #plugins: readonly RegisteredPlugin[]
   readonly #runner: PluginRunner
   #phase: KernelPhase = 'starting'
   #stopping: Promise<readonly KernelError[]> | undefined
@@ -59,16 +61,18 @@ export class Kernel {
   ) {
     this.log = logging.logger.child({ logger: PLUGIN_LOGGER })
     this.#bindKernelServices()
-    this.#runner = new PluginRunner({
-      services: this.#container,
-      settings: configuration.settings,
-      clock: this.#container.get(Clock),
-      timing,
-      loggerFor: this.#loggerFor
+    this.#plugins = selection.plugins.map(plugin => {
+      const log = logging.logger.child({ logger: `${PLUGIN_LOGGER}.${plugin.name}` })
+      const isProvider = (token: Token<unknown>) => selection.providers.get(token) === plugin
+      return { plugin, resolve: this.#container.addPlugin(plugin, log, isProvider) }
     })
+    this.#runner = new PluginRunner({ settings: this.settings, clock: this.resolve(Clock), timing })
   }
 
-  /** Reads the configuration, loads, validates and orders the plugins, and opens the log. Does not register or start any plugin. */
+  /**
+   * Reads the configuration, loads, validates and orders the plugins, and opens the log. Starts no plugin, so offline tools can resolve
+   * services to work on the data of a stopped node.
+   */
   static async prepare(options: KernelOptions): Promise<Kernel> {
     const timing = new BootTiming()
     const first = await timing.phase('configuration', () => readInitialConfiguration(options))
@@ -93,26 +97,22 @@ export class Kernel {
     return kernel
   }
 
-  get services(): Services {
-    return this.#container
-  }
-
   get settings(): Settings {
     return this.configuration.settings
   }
 
   get info(): KernelInfo {
-    return this.#container.get(KernelInfo)
+    return this.resolve(KernelInfo)
   }
 
-  /** Registers and starts the plugins. On failure, stops those that have already started and closes the log. */
+  /** Starts the plugins. On failure, stops those that have already started and closes the log. */
   async start(): Promise<void> {
     this.#logConfiguration()
+    this.#logPlugins()
     const cancel = this.options.cancel ?? new AbortController().signal
     const { plugins } = this.selection
     try {
-      await this.timing.phase('register', () => this.register())
-      await this.timing.phase('start', () => this.#runner.start(plugins, cancel))
+      await this.timing.phase('start', () => this.#runner.start(this.#plugins, cancel))
       if (cancel.aborted)
         throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugins.at(-1)?.name ?? 'none' })
     } catch (error) {
@@ -155,37 +155,23 @@ export class Kernel {
     } else this.log.error({ error }, 'startup failed')
   }
 
-  /** Binds the services of all plugins. Offline tools call this instead of `start` to work on the data of a stopped node. */
-  register(): void {
-    registerPlugins(this.selection.plugins, {
-      container: this.#container,
-      settings: this.settings,
-      providers: this.selection.providers,
-      loggerFor: this.#loggerFor
-    })
-  }
-
-  readonly #loggerFor = ({ name }: Plugin): Logger =>
-    this.logging.logger.child({ logger: `${PLUGIN_LOGGER}.${name}` })
-
   #bindKernelServices(): void {
-    const clock = this.options.clock ?? systemClock
-    const info = this.#describe()
-    this.#container.bind(Settings, () => this.settings)
-    this.#container.bind(ConfigurationReport, () => this.configuration)
-    this.#container.bind(Logger, () => this.logging.logger)
-    this.#container.bind(LoggerControl, () => this.logging)
-    this.#container.bind(Clock, () => clock)
-    this.#container.bind(Fatal, () => this.options.fatal ?? createProcessFatal(this.logging.logger))
-    this.#container.bind(KernelInfo, () => info)
-    const log = this.logging.logger.child({ logger: 'io.axoniq.axonserver.admission' })
-    this.#container.bind(
-      Admission,
-      () => new AdmissionControl({ ...readAdmissionOptions(this.settings), clock, log })
-    )
-    this.#container.add(MetricsSource, services => services.get(Admission))
-    this.#container.add(HealthCheck, services => services.get(Admission))
-    for (const { token, instance } of this.options.services ?? []) this.#container.bind(token, () => instance)
+    const container = this.#container
+    const { logger } = this.logging
+    const { clock = systemClock, fatal = createProcessFatal(logger), services = [] } = this.options
+    const log = logger.child({ logger: 'io.axoniq.axonserver.admission' })
+    const admission = new AdmissionControl({ ...readAdmissionOptions(this.settings), clock, log })
+    container.addInstance(Settings, this.settings)
+    container.addInstance(ConfigurationReport, this.configuration)
+    container.addInstance(Logger, logger)
+    container.addInstance(LoggerControl, this.logging)
+    container.addInstance(Clock, clock)
+    container.addInstance(Fatal, fatal)
+    container.addInstance(KernelInfo, this.#describe())
+    container.addInstance(Admission, admission)
+    container.addInstance(MetricsSource, admission)
+    container.addInstance(HealthCheck, admission)
+    for (const { token, instance } of services) container.addInstance(token, instance)
   }
 
   #describe(): KernelInfo {
@@ -210,7 +196,16 @@ export class Kernel {
     for (const note of notes) log.info(note)
     if (otherKeys.length > 0)
       log.debug({ keys: otherKeys }, 'ignoring configuration keys that belong to other programs')
-    for (const { name } of this.selection.replaced)
+  }
+
+  #logPlugins(): void {
+    const { replaced, infos } = this.selection
+    for (const { name } of replaced)
       this.log.info({ plugin: name }, 'skipping plugin because another plugin replaces it')
+    const builtIn = infos.filter(({ origin }) => origin === BUILT_IN_ORIGIN)
+    if (builtIn.length > 0)
+      this.log.info({ plugins: builtIn.map(({ name }) => name).join(',') }, 'loaded built-in plugins')
+    for (const { name, version, origin } of infos)
+      if (origin !== BUILT_IN_ORIGIN) this.log.info({ plugin: name, version, origin }, 'loaded plugin')
   }
 }

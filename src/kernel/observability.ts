@@ -1,5 +1,5 @@
+import { extensionPoint } from './di/token.js'
 import type { DurationWindow } from './duration-window.js'
-import { token } from './token.js'
 
 /** The current value of one metric with one set of tags. */
 export interface Measurement {
@@ -29,4 +29,4 @@ export interface MetricsSource {
   measurements(): Iterable<Measurement>
 }
 
-export const MetricsSource = token<MetricsSource>('kernel/MetricsSource@1')
+export const MetricsSource = extensionPoint<MetricsSource>('kernel/MetricsSource@1')

@@ -1,13 +1,12 @@
 import type { PropertyName } from './config/property-table.js'
-import { token } from './token.js'
+import { type Token, token } from './di/token.js'
 
 /** The fixed prefix of a map property, such as `logging.level` for `logging.level.<logger>`. */
-export type MapPrefix<Name> = Name extends `${infer Prefix}.<${string}` ? Prefix : never
+type MapPrefix<Name> = Name extends `${infer Prefix}.<${string}` ? Prefix : never
 
 /**
  * The validated configuration. Properties are read by canonical name (`axoniq.axonserver.port`). A getter throws if the name is undeclared
- * or the property has a different type; both are programming errors. The compiler accepts only built-in names and those in `Own`, which
- * are the names that a plugin declares in `config`.
+ * or the property has a different type; both are programming errors. The compiler accepts only built-in names and those in `Own`.
  */
 export interface Settings<Own extends string = never> {
   /** Returns a number, with durations in milliseconds and sizes in bytes. Throws if the property is unset and has no default. */
@@ -29,3 +28,8 @@ export interface Settings<Own extends string = never> {
 }
 
 export const Settings = token<Settings>('kernel/Settings@1')
+
+/** The settings as a third-party plugin sees them. The compiler accepts any name, because the plugin declares its own properties. */
+export type PluginSettings = Settings<string>
+
+export const PluginSettings = Settings as Token<PluginSettings>

@@ -1,4 +1,4 @@
-import { type Reservation, type SharedResource, token } from '../kernel/index.js'
+import { extensionPoint, type Reservation, type SharedResource, token } from '../kernel/index.js'
 import { type ContextGate, contextRefusal, type GrpcMethod } from '../wire/grpc/index.js'
 import {
   type AccessGate,
@@ -20,7 +20,7 @@ export interface NodeService {
   readonly methods: readonly GrpcMethod[]
 }
 
-export const NodeService = token<NodeService>('peers/NodeService@1')
+export const NodeService = extensionPoint<NodeService>('peers/NodeService@1')
 
 /** Exposes the client-facing methods to peers, so that peers can forward client calls. The gRPC plugin registers the methods when ready. */
 export interface ClientMethods {

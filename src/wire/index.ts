@@ -52,6 +52,7 @@ export { findSchemaViolation } from './http/schema-validation.js'
 export { InputCharge } from './input-charge.js'
 export {
   createInterceptorChains,
+  INTERCEPTION_DEPENDENCIES,
   type InterceptorChain,
   type InterceptorChains
 } from './intercept/interception.js'

@@ -1,12 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import {
-  findTlsEnablingProperty,
-  type Services,
-  type Settings,
-  type TlsPort,
-  token
-} from '../kernel/index.js'
+import { findTlsEnablingProperty, type Settings, type TlsPort, token } from '../kernel/index.js'
 
 export { findTlsEnablingProperty, type TlsPort }
 
@@ -36,8 +30,12 @@ export interface Tls {
 export const Tls = token<Tls>('wire/Tls@1')
 
 /** Returns the TLS configuration of a port, or undefined for plaintext. Throws if the settings require TLS but no plugin provides it. */
-export function resolvePortTls(services: Services, settings: Settings, port: TlsPort): PortTls | undefined {
-  const tls = services.find(Tls)?.port(port)
+export function resolvePortTls(
+  provider: Tls | undefined,
+  settings: Settings,
+  port: TlsPort
+): PortTls | undefined {
+  const tls = provider?.port(port)
   const property = tls === undefined ? findTlsEnablingProperty(settings, port) : undefined
   if (property === undefined) return tls
   throw new Error(missingTlsMessage(property))

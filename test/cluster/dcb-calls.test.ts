@@ -24,12 +24,12 @@ async function cluster(t: Test) {
   await all[0]!.administration.initialise(['default'], ['default'])
   for (const node of all.slice(1)) await join(node, all[0]!)
   await nodes.settled()
-  for (const { name, eventStore, cluster } of all)
-    nodes.links.methodsOf(name).serve(dcbServiceOf(eventStore).methods, cluster.router)
-  const leader = nodes.node(all[0]!.cluster.router.nodeFor('default', 'leader')!)
+  for (const { name, eventStore, router } of all)
+    nodes.links.methodsOf(name).serve(dcbServiceOf(eventStore).methods, router)
+  const leader = nodes.node(all[0]!.router.nodeFor('default', 'leader')!)
   const follower = all.find(node => node !== leader)!
   const forwarding = new CallForwarder({
-    routes: follower.cluster.router,
+    routes: follower.router,
     calls: nodes.links.callsOf(follower.name),
     clock: virtualTime,
     waitForLeaderMs: 20_000

@@ -26,7 +26,7 @@ class EventPort {
     private readonly node: MemoryNode,
     nodes: MemoryNodes
   ) {
-    const { router } = node.cluster
+    const { router } = node
     const service = eventService(node.eventStore, {
       clock: virtualTime,
       stallTimeoutMs: 30_000,
@@ -164,7 +164,7 @@ t.test('clients of a node with a full disk read from an up-to-date replica on an
   await until('all events are streamed', () => again.messages.length === 4)
 
   full.disk.fs.spaceBytes = Number.MAX_SAFE_INTEGER
-  const { router } = full.cluster
+  const { router } = full
   await until(
     'the node reads from its own replica again',
     () => router.nodeFor('default', 'store') === full.name

@@ -8,11 +8,11 @@ t.test('a leader that cannot leave its group yet accepts appends until it has le
   const disk = nodes.crash('b')
   await a!.administration.removeNode('c')
   await until('c knows that it is being removed', () => c!.cluster.record?.leaving !== undefined)
-  const refused = () => c!.cluster.router.refusal('default', 'events')
+  const refused = () => c!.router.refusal('default', 'events')
   t.equal(c!.cluster.reports.leaderOf(c!.cluster.admin.metadata.find('default')!.group), 'c')
   t.equal(refused(), undefined)
   t.match(
-    c!.cluster.router.refusal('default', 'messages'),
+    c!.router.refusal('default', 'messages'),
     { code: 'AXONIQ-1400', message: /it is not a member\. Connect to a/ },
     'messaging clients are directed to another node'
   )
@@ -38,7 +38,7 @@ for (const scope of ['group', 'cluster']) {
         : a!.administration.removeNode('c'))
       await until(
         'c knows that it is being removed',
-        () => c!.cluster.router.refusal('default', 'messages') !== undefined
+        () => c!.router.refusal('default', 'messages') !== undefined
       )
       const token = await nodes.append()
       await checkpointed(c!, ...c!.consensus.groups())

@@ -4,7 +4,7 @@ import { EventClient } from '../support/event-client.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 
-const BUILT_IN = 'grpc,tls,journal,peers,raft,rocksdb,eventstore,messaging,cluster,rest'
+const BUILT_IN = 'grpc,tls,journal,peers,raft,rocksdb,eventstore,messaging,cluster,routing,rest'
 
 for (const [first, second, exitCode] of [
   ['SIGTERM', 'SIGINT', 130],

@@ -1,4 +1,4 @@
-import type { Cluster, ClusterAdministration } from '../../src/cluster/index.js'
+import type { Cluster, ClusterAdministration, ContextRouter } from '../../src/cluster/index.js'
 import { Consensus } from '../../src/consensus/index.js'
 import {
   aggregateFeature,
@@ -30,6 +30,7 @@ export class StoreFixture {
   readonly clock = new ManualClock()
   readonly eventStore: EventStore
   readonly cluster: Cluster
+  readonly router: ContextRouter
   readonly contexts: ClusterAdministration
   readonly journal: Journal
   #ids = 0
@@ -84,13 +85,14 @@ export class StoreFixture {
         onFatal: fatal
       }
     )
-    const { cluster, administration } = singleNodeCluster({
+    const { cluster, router, administration } = singleNodeCluster({
       node: 'node-1',
       eventStore: this.eventStore,
       consensus: sequencer,
       clock: this.clock
     })
     this.cluster = cluster
+    this.router = router
     this.contexts = administration
   }
 

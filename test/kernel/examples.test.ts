@@ -4,22 +4,24 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import {
+  all,
   definePlugin,
   GrpcService,
   HealthCheck,
   type KeyRange,
   KeyValueStore,
   MetricsSource,
+  provide,
   ServerError,
   type UnaryCall,
   type UnaryMethod
 } from '../../src/plugin-api.js'
-import { type SuiteTest, TestKernel, testKeyValueStore } from '../../src/testing.js'
+import { MemoryKeyValueStore, type SuiteTest, TestKernel, testKeyValueStore } from '../../src/testing.js'
 import { repository } from '../support/repository.js'
 
 const fileStore = join(repository, 'examples', 'file-store')
 const greeter = join(repository, 'examples', 'greeter')
-const all: KeyRange = { gte: Buffer.alloc(0), lt: Buffer.from([0xff]) }
+const everything: KeyRange = { gte: Buffer.alloc(0), lt: Buffer.from([0xff]) }
 
 type FileStore = new (directory: string) => KeyValueStore
 
@@ -38,7 +40,7 @@ async function put(store: KeyValueStore, ...names: string[]): Promise<void> {
 
 async function keysOf(store: KeyValueStore): Promise<string[]> {
   const keys: string[] = []
-  for await (const [each] of store.iterate(all)) keys.push(each.toString())
+  for await (const [each] of store.iterate(everything)) keys.push(each.toString())
   return keys
 }
 
@@ -128,7 +130,7 @@ t.test('the example file store replaces the built-in engine', async t => {
     name: 'rocksdb',
     version: '1.0.0',
     kernel: '*',
-    provides: [KeyValueStore],
+    services: [provide(KeyValueStore, {}, () => new MemoryKeyValueStore())],
     start: () => {
       isOldStarted = true
     }
@@ -137,7 +139,7 @@ t.test('the example file store replaces the built-in engine', async t => {
     plugins: [rocksdb, fileStore],
     properties: { 'myelin.services.KeyValueStore': '@example/file-store', 'file-store.directory': 'state' }
   })
-  const store = kernel.services.get(KeyValueStore)
+  const store = kernel.resolve(KeyValueStore)
   await store.open()
   await t.rejects(store.open(), { message: /already open/ })
   await put(store, 'a')
@@ -150,7 +152,7 @@ t.test('the example file store replaces the built-in engine', async t => {
 
 t.test('the example greeter responds to calls, counts them and reports its health', async t => {
   const kernel = await TestKernel.start({ plugins: [greeter], properties: { 'greeter.phrase': 'Servus' } })
-  const [service] = kernel.services.all(GrpcService)
+  const [service] = kernel.resolve(all(GrpcService))
   const method = service?.methods[0] as UnaryMethod
   t.equal(method.path, '/example.Greeter/Greet')
   t.equal(await call(method, Buffer.from('\x0a\x03Ada')), '\x0a\x0cServus, Ada!')
@@ -158,7 +160,7 @@ t.test('the example greeter responds to calls, counts them and reports its healt
     await t.rejects(call(method, Buffer.from(wrong)), {
       message: /The name must be 1 to 100 characters long/
     })
-  const measurements = [...kernel.services.all(MetricsSource)].flatMap(source => [...source.measurements()])
+  const measurements = [...kernel.resolve(all(MetricsSource))].flatMap(source => [...source.measurements()])
   t.match(
     measurements.filter(({ name }) => name.startsWith('example.')),
     [
@@ -166,7 +168,7 @@ t.test('the example greeter responds to calls, counts them and reports its healt
       { name: 'example.greeter.calls', tags: { outcome: 'refused' }, value: 4 }
     ]
   )
-  const health = kernel.services.all(HealthCheck).find(({ name }) => name === 'greeter')
+  const health = kernel.resolve(all(HealthCheck)).find(({ name }) => name === 'greeter')
   t.same(await health?.check(), { status: 'UP', details: { greeted: 1 } })
   await kernel.stop()
 })

@@ -1,16 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import {
-  HealthCheck,
-  KERNEL_ERRORS,
-  KernelInfo,
-  Logger,
-  type Plugin,
-  Settings,
-  token
-} from '../../src/kernel/index.js'
+import { KERNEL_ERRORS, KernelInfo, Logger, provide, token } from '../../src/kernel/index.js'
 import { Kernel } from '../../src/kernel/kernel.js'
+import { Settings } from '../../src/plugin-api.js'
 import { fakeService, TestKernel } from '../../src/testing.js'
 import { repository } from '../support/repository.js'
 import { quiet, recorded } from './support/plugins.js'
@@ -21,10 +14,10 @@ t.test('the kernel provides settings, logger, clock and information about the ru
   const seen: string[] = []
   let info: KernelInfo | undefined
   const plugin = recorded('curious', [], {
-    requires: [KernelInfo, Settings, Logger],
+    inject: { running: KernelInfo, settings: Settings, log: Logger },
     config: [{ name: 'curious.size', type: 'dataSize', default: '2KB', doc: 'A size.' }],
-    start({ services, settings, log }) {
-      info = services.get(KernelInfo)
+    start({ running, settings, log }) {
+      info = running
       seen.push(info.phase, String(settings.number('curious.size')))
       log.info({ size: 1 }, 'started')
     },
@@ -32,7 +25,7 @@ t.test('the kernel provides settings, logger, clock and information about the ru
   })
   const kernel = await TestKernel.start({ plugins: [plugin], properties: { 'curious.size': '3KB' } })
   t.equal(info?.phase, 'ready')
-  t.equal(kernel.services.get(Settings), kernel.settings)
+  t.equal(kernel.resolve(Settings), kernel.settings)
   t.match(info, {
     product: 'Myelin',
     version: /^\d+\.\d+\.\d+/,
@@ -44,48 +37,13 @@ t.test('the kernel provides settings, logger, clock and information about the ru
   t.same(seen, ['starting', '3072', 'stopping'])
 })
 
-t.test('a plugin must bind the services that it declares, and no others', async t => {
-  const refuses = (plugin: Partial<Plugin>, expected: { code: string; message?: RegExp }) =>
-    t.rejects(TestKernel.start({ plugins: [recorded('liar', [], plugin)] }), expected)
-  await refuses(
-    { provides: [Engine], register: ({ services }) => services.bind(Engine, 'x' as never) },
-    { code: 'KERNEL_REGISTER_FAILED', message: /liar.*a factory function for Engine/ }
-  )
-  await refuses(
-    { provides: [Engine], register() {} },
-    { code: 'KERNEL_SERVICE_UNBOUND', message: /liar lists the service Engine/ }
-  )
-  await refuses(
-    { register: ({ services }) => services.bind(Engine, () => 'x') },
-    { code: 'KERNEL_SERVICE_UNPROMISED', message: /binds Engine, which is not in its "provides"/ }
-  )
-  await refuses(
-    {
-      register: ({ services }) =>
-        services.add(HealthCheck, () => ({ name: 'x', check: () => ({ status: 'UP' }) }))
-    },
-    { code: 'KERNEL_SERVICE_UNPROMISED', message: /binds HealthCheck, which is not in its "extends"/ }
-  )
-  await refuses(
-    {
-      provides: [Engine],
-      register({ services }) {
-        services.bind(Engine, () => 'x')
-        services.bind(Engine, () => 'y')
-      }
-    },
-    { code: 'KERNEL_SERVICE_BOUND_TWICE' }
-  )
-})
-
-t.test('an error in register, such as reading an undeclared property, names the plugin', async t => {
-  const plugin = recorded('careless', [], {
-    register: ({ settings }) => void settings.string('careless.fiel')
-  })
-  await t.rejects(TestKernel.start({ plugins: [plugin] }), {
-    code: 'KERNEL_REGISTER_FAILED',
-    message: /careless failed to register: unknown property careless.fiel/
-  })
+t.test('each start logs which plugins are loaded', async t => {
+  const kernel = await TestKernel.start({ plugins: ['tls', recorded('own', [])] })
+  t.match(kernel.log, [
+    { level: 'INFO', message: 'loaded built-in plugins', plugins: 'tls' },
+    { level: 'INFO', message: 'loaded plugin', plugin: 'own', version: '1.0.0', origin: 'given' }
+  ])
+  await kernel.stop()
 })
 
 t.test('an unknown property causes a warning with a suggestion, or an error in strict mode', async t => {
@@ -124,16 +82,12 @@ t.test("an invalid value prevents startup with an explanation, even for a plugin
   })
 })
 
-t.test('a replaced plugin is neither registered nor started, and this is logged', async t => {
+t.test('a replaced plugin is not started, and this is logged', async t => {
   const events: string[] = []
-  const provider = (name: string) =>
-    recorded(name, events, {
-      provides: [Engine],
-      register: ({ services }) => services.bind(Engine, () => name)
-    })
+  const provider = (name: string) => recorded(name, events, { services: [provide(Engine, {}, () => name)] })
   const plugins = [provider('old'), provider('new')]
   const kernel = await TestKernel.start({ plugins, properties: { 'myelin.services.Engine': 'new' } })
-  t.equal(kernel.services.get(Engine), 'new')
+  t.equal(kernel.resolve(Engine), 'new')
   t.match(kernel.log, [{ message: 'skipping plugin because another plugin replaces it', plugin: 'old' }])
   await kernel.stop()
   t.same(events, ['start new', 'stop new'])
@@ -142,32 +96,25 @@ t.test('a replaced plugin is neither registered nor started, and this is logged'
 t.test('if another plugin replaces one service of a plugin, its other services stay in use', async t => {
   const Wheel = token<string>('test/Wheel@1')
   const both = recorded('both', [], {
-    provides: [Engine, Wheel],
-    register({ services }) {
-      services.bind(Engine, () => 'both')
-      services.bind(Wheel, () => 'both')
-    }
+    services: [provide(Engine, {}, () => 'both'), provide(Wheel, {}, () => 'both')]
   })
-  const rival = recorded('rival', [], {
-    provides: [Engine],
-    register: ({ services }) => services.bind(Engine, () => 'rival')
-  })
-  const user = recorded('user', [], { requires: [Engine, Wheel] })
+  const rival = recorded('rival', [], { services: [provide(Engine, {}, () => 'rival')] })
+  const user = recorded('user', [], { inject: { Engine, Wheel } })
   const kernel = await TestKernel.start({
     plugins: [both, rival, user],
     properties: { 'myelin.services.Engine': 'rival' }
   })
-  t.equal(kernel.services.get(Engine), 'rival')
-  t.equal(kernel.services.get(Wheel), 'both')
+  t.equal(kernel.resolve(Engine), 'rival')
+  t.equal(kernel.resolve(Wheel), 'both')
   await kernel.stop()
 })
 
 t.test('services that the caller passes to the kernel satisfy the requirements of plugins', async t => {
   const kernel = await TestKernel.start({
-    plugins: [recorded('user', [], { requires: [Engine] })],
+    plugins: [recorded('user', [], { inject: Engine })],
     services: [fakeService(Engine, 'given')]
   })
-  t.equal(kernel.services.get(Engine), 'given')
+  t.equal(kernel.resolve(Engine), 'given')
   await kernel.stop()
 })
 
@@ -180,7 +127,6 @@ t.test('startup timings can be rendered as a tree of plugins', async t => {
     '├─ load',
     '│  ├─ a',
     '│  └─ b',
-    '├─ register',
     '└─ start',
     '   ├─ a',
     '   └─ b'

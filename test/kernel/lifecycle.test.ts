@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type PluginContext, token } from '../../src/kernel/index.js'
+import { provide, token } from '../../src/kernel/index.js'
 import { Kernel } from '../../src/kernel/kernel.js'
 import { ManualClock } from '../../src/kernel/manual-clock.js'
 import { TestKernel } from '../../src/testing.js'
@@ -7,26 +7,27 @@ import { quiet, recorded } from './support/plugins.js'
 
 const Engine = token<string>('test/Engine@1')
 
-t.test('all plugins are registered, then started in order, and stopped in reverse order', async t => {
+t.test('plugins start after the providers of their dependencies, and stop in reverse order', async t => {
   const events: string[] = []
-  const user = recorded('user', events, { requires: [Engine] })
-  const engine = recorded('engine', events, {
-    provides: [Engine],
-    register({ services }) {
-      events.push('register engine')
-      services.bind(Engine, () => 'diesel')
-    }
-  })
+  const user = recorded('user', events, { inject: Engine })
+  const engine = recorded('engine', events, { services: [provide(Engine, {}, () => 'diesel')] })
   const kernel = await TestKernel.start({ plugins: [user, engine] })
   await kernel.stop()
-  t.same(events, [
-    'register engine',
-    'register user',
-    'start engine',
-    'start user',
-    'stop user',
-    'stop engine'
-  ])
+  t.same(events, ['start engine', 'start user', 'stop user', 'stop engine'])
+})
+
+t.test('if a preflight check fails, no plugin starts', async t => {
+  const events: string[] = []
+  const wary = recorded('wary', events, {
+    preflight(settings) {
+      throw new Error(`port ${settings.number('server.port')} is unlucky`)
+    }
+  })
+  await t.rejects(TestKernel.start({ plugins: [recorded('first', events), wary] }), {
+    code: 'KERNEL_START_FAILED',
+    message: /Plugin wary failed to start: port 8024 is unlucky/
+  })
+  t.strictSame(events, [])
 })
 
 t.test('a startup failure names the plugin and stops the started plugins in reverse order', async t => {
@@ -47,7 +48,7 @@ t.test('a startup failure names the plugin and stops the started plugins in reve
     message: /Plugin bad failed to start: port 8124 is taken\./,
     cause
   })
-  t.same(events.slice(4), ['start one', 'start two', 'stop two', 'stop one'])
+  t.same(events, ['start one', 'start two', 'stop two', 'stop one'])
 })
 
 t.test('a plugin that exceeds its start timeout is aborted, and the other plugins are stopped', async t => {
@@ -56,8 +57,8 @@ t.test('a plugin that exceeds its start timeout is aborted, and the other plugin
   let signal: AbortSignal | undefined
   const stuck = recorded('stuck', events, {
     startDeadlineMs: 5000,
-    start: (context: PluginContext) => {
-      signal = context.signal
+    start: (_injected, startSignal) => {
+      signal = startSignal
       return new Promise<void>(() => {})
     }
   })
@@ -79,7 +80,7 @@ t.test('cancelling startup aborts the starting plugin and stops the started ones
   const events: string[] = []
   const cancel = new AbortController()
   const slow = recorded('slow', events, {
-    start: ({ signal }) => {
+    start: (_injected, signal) => {
       setImmediate(() => cancel.abort())
       return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
     }
@@ -89,7 +90,7 @@ t.test('cancelling startup aborts the starting plugin and stops the started ones
     code: 'KERNEL_START_CANCELLED',
     message: /cancelled at plugin slow/
   })
-  t.same(events.slice(3), ['start one', 'stop one'])
+  t.same(events, ['start one', 'stop one'])
 })
 
 t.test(

@@ -174,7 +174,7 @@ t.test('the error for an invalid manifest lists all of its problems', async t =>
     /name must be a name/,
     /version must be a non-empty string/,
     /kernel must be a version range/,
-    /provides must be an array of tokens/,
+    /services must be an array of results of provide/,
     /strat is not a known field/
   ])
     t.match(error.message, fault)

@@ -77,6 +77,10 @@ t.test('the recipe for a page works', async t => {
   await follow(t, 'A page')
 })
 
+t.test('the example of dependency injection works', async t => {
+  await follow(t, 'Dependency injection')
+})
+
 t.test('the recipe for an interceptor works', async t => {
   const server = await follow(t, 'An interceptor')
   t.same(await storedMetaData(t, server, 'order-1'), { region: 'north', sender: '<anonymous>' })

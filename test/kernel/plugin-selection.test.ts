@@ -1,26 +1,58 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/myelin.js'
+import type { ExtensionPoint, Token } from '../../src/kernel/di/token.js'
+import { all, contribute, extensionPoint, lazy, optional, provide, token } from '../../src/kernel/index.js'
+import { checkDependencies } from '../../src/kernel/loader/dependency-check.js'
 import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
 import { collectPluginProperties } from '../../src/kernel/loader/property-claims.js'
 import { selectServiceProviders } from '../../src/kernel/loader/provider-selection.js'
 import type { Plugin } from '../../src/kernel/plugin.js'
-import { token } from '../../src/kernel/token.js'
 
 const A = token('test/A@1')
 const B = token('test/B@1')
 const C = token('test/C@1')
-const Point = token('test/Point@1')
+const Point = extensionPoint('test/Point@1')
 const Log = token('test/Log@1')
 
-function plugin(name: string, fields: Partial<Plugin> = {}): Plugin {
-  return { name, version: '1.0.0', kernel: '*', ...fields }
+type Tokens = readonly Token<unknown>[]
+type Points = readonly ExtensionPoint<unknown>[]
+
+interface Relations extends Pick<Plugin, 'config' | 'owns' | 'inject'> {
+  readonly provides?: Tokens
+  readonly requires?: Tokens
+  readonly optional?: Tokens
+  readonly contributes?: Points
+  readonly collects?: Points
+}
+
+function plugin(name: string, relations: Relations = {}): Plugin {
+  const {
+    provides = [],
+    requires = [],
+    optional: uses = [],
+    contributes = [],
+    collects = [],
+    ...fields
+  } = relations
+  return {
+    name,
+    version: '1.0.0',
+    kernel: '*',
+    services: [
+      ...provides.map(service => provide(service, {}, () => name)),
+      ...contributes.map(point => contribute(point, {}, () => name))
+    ],
+    inject: Object.fromEntries([...requires, ...uses.map(optional), ...collects.map(all)].entries()),
+    ...fields
+  }
 }
 
 function order(plugins: readonly Plugin[], named: Record<string, string> = {}): string[] {
   const choice = selectServiceProviders(plugins, new Map(Object.entries(named)))
-  return orderPlugins(choice, new Set([Log])).map(({ name }) => name)
+  checkDependencies(choice, new Set([Log]))
+  return orderPlugins(choice).map(({ name }) => name)
 }
 
 t.test('providers come before the plugins that need them, and the rest in the order of the list', async t => {
@@ -37,9 +69,9 @@ t.test('providers come before the plugins that need them, and the rest in the or
 
 t.test('plugins that contribute to a service come before the plugin that collects them', async t => {
   const plugins = [
-    plugin('server', { collects: [Point], extends: [Point] }),
-    plugin('one', { extends: [Point] }),
-    plugin('two', { extends: [Point], requires: [A] }),
+    plugin('server', { collects: [Point], contributes: [Point] }),
+    plugin('one', { contributes: [Point] }),
+    plugin('two', { contributes: [Point], requires: [A] }),
     plugin('a', { provides: [A] })
   ]
   t.same(order(plugins), ['one', 'a', 'two', 'server'])
@@ -65,13 +97,10 @@ t.test('every provider comes before its consumers, in any acyclic set of plugins
       const plugins = shuffle.map(i =>
         plugin(`p${i}`, { provides: [tokens[i]!], requires: requires.get(i) ?? [] })
       )
-      const ordered = orderPlugins(selectServiceProviders(plugins, new Map()), new Set())
-      const seen = new Set<unknown>()
-      for (const { provides = [], requires = [] } of ordered) {
-        if (!requires.every(required => seen.has(required))) return false
-        for (const provided of provides) seen.add(provided)
-      }
-      return ordered.length === plugins.length
+      const ordered = order(plugins).map(name => tokens[Number(name.slice(1))])
+      const isAfterProviders = (i: number) =>
+        (requires.get(i) ?? []).every(required => ordered.indexOf(required) < ordered.indexOf(tokens[i]))
+      return ordered.length === plugins.length && shuffle.every(isAfterProviders)
     }
   )
   t.doesNotThrow(() => fc.assert(property))
@@ -82,7 +111,7 @@ t.test('the error for a circular dependency shows the whole cycle and its servic
     plugin('start', { requires: [A] }),
     plugin('a', { provides: [A], requires: [B] }),
     plugin('b', { provides: [B], collects: [Point] }),
-    plugin('c', { extends: [Point], optional: [A] })
+    plugin('c', { contributes: [Point], optional: [A] })
   ]
   t.throws(() => order(plugins), {
     code: 'KERNEL_PLUGIN_CYCLE',
@@ -97,6 +126,29 @@ t.test('a required service without a provider is an error, an optional one is no
     message: /lonely requires the service C, but no loaded plugin provides it/
   })
   t.same(order([plugin('lonely', { optional: [C] })]), ['lonely'])
+})
+
+t.test('a lazy dependency breaks a cycle, but must still have a provider', async t => {
+  const early = plugin('early', { provides: [A], inject: lazy({ b: B, contributions: all(Point) }) })
+  const late = plugin('late', { provides: [B], requires: [A], contributes: [Point] })
+  t.same(order([late, early]), ['early', 'late'])
+  t.throws(() => order([early]), { code: 'KERNEL_SERVICE_MISSING', message: /early requires the service B/ })
+})
+
+t.test('a plugin that was built for another major version of a token is rejected, not ignored', async t => {
+  const server = plugin('server', { provides: [A], collects: [Point] })
+  const mistakes: [Relations, RegExp][] = [
+    [{ requires: [token('test/A@2')] }, /built for test\/A@2, but this server has test\/A@1/],
+    [{ optional: [token('test/A@2')] }, /built for test\/A@2/],
+    [{ contributes: [extensionPoint('test/Point@0')] }, /built for test\/Point@0, but .* test\/Point@1/]
+  ]
+  for (const [relations, message] of mistakes)
+    t.throws(() => order([server, plugin('other', relations)]), { code: 'KERNEL_SERVICE_VERSION', message })
+  t.same(
+    order([plugin('unheard', { contributes: [Point] })]),
+    ['unheard'],
+    'nobody has to collect a contribution'
+  )
 })
 
 t.test('a plugin cannot provide the services of the kernel', async t => {
@@ -135,7 +187,7 @@ t.test('a property that chooses a plugin that does not provide the service is an
 })
 
 t.test('a replaced plugin is excluded, unless another plugin needs one of its other services', async t => {
-  const both = plugin('both', { provides: [A, B], extends: [Point] })
+  const both = plugin('both', { provides: [A, B], contributes: [Point] })
   const rival = plugin('rival', { provides: [A] })
   const usesA = plugin('uses-a', { requires: [A] })
   const usesB = plugin('uses-b', { optional: [B] })
@@ -179,7 +231,10 @@ t.test('a list with + or - prefixes modifies the default list', async t => {
   t.strictSame(readPluginList(['+./a.js', './b.js', '+rest']), {
     entries: [...DEFAULT_PLUGINS, './a.js', './b.js']
   })
-  t.strictSame(readPluginList(['-rocksdb']), { entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb') })
+  t.strictSame(readPluginList(['-rocksdb']), {
+    entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb'),
+    removalHint: 'myelin.plugins currently removes rocksdb.'
+  })
   t.throws(() => readPluginList(['-rockdb']), { message: /tries to remove rockdb, which is not one of grpc/ })
 })
 

@@ -1,4 +1,10 @@
-import { Cluster, ClusterAdministration, MarkerFiles, type NodeDescription } from '../../src/cluster/index.js'
+import {
+  Cluster,
+  ClusterAdministration,
+  ContextRouter,
+  MarkerFiles,
+  type NodeDescription
+} from '../../src/cluster/index.js'
 import type { Consensus } from '../../src/consensus/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { type Clock, silentLogger } from '../../src/kernel/index.js'
@@ -14,7 +20,6 @@ export interface SingleNodeClusterOptions {
   readonly eventStore: EventStore
   readonly consensus: Consensus
   readonly clock: Clock
-  readonly closeContext?: (name: string) => void
 }
 
 /** A peer link with no peers. */
@@ -34,13 +39,7 @@ const noCalls: NodeCalls = {
 }
 
 /** Creates a single-node cluster on the test's event store and consensus driver. */
-export function singleNodeCluster({
-  node,
-  eventStore,
-  consensus,
-  clock,
-  closeContext = () => {}
-}: SingleNodeClusterOptions) {
+export function singleNodeCluster({ node, eventStore, consensus, clock }: SingleNodeClusterOptions) {
   const randomId = () => `cluster-${ids++}`
   const describe = (): NodeDescription => ({
     name: node,
@@ -59,7 +58,6 @@ export function singleNodeCluster({
     consensus,
     calls: noCalls,
     link: noLink,
-    messaging: { closeContext },
     clock,
     log: silentLogger,
     randomId,
@@ -68,8 +66,8 @@ export function singleNodeCluster({
     markers: new MarkerFiles(new FaultyFileSystem({ seed: 1 }), '/'),
     exit: (_reason, error) => {
       throw error
-    },
-    backupsServeMessages: false
+    }
   })
-  return { cluster, administration: new ClusterAdministration({ cluster }) }
+  const router = new ContextRouter({ ...cluster.view, backupsServeMessages: false })
+  return { cluster, router, administration: new ClusterAdministration({ cluster }) }
 }

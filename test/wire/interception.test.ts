@@ -113,10 +113,10 @@ t.test('a subscription proceeds with the intercepted query and no other', async 
 
 t.test('no server method lets a message bypass the interceptors', async t => {
   const plugins = testDirectory(t, {
-    'strict.mjs': `import { Interceptor } from 'myelin/plugin'
+    'strict.mjs': `import { contribute, Interceptor } from 'myelin/plugin'
       const check = message => message.head.sequenceNumber === 0 || message.refuse('no')
-      export default { name: 'strict', version: '1.0.0', kernel: '*', extends: [Interceptor],
-        register: ({ services }) => services.add(Interceptor, () => ({ name: 'strict', event: check, snapshot: check, query: check })) }`
+      export default { name: 'strict', version: '1.0.0', kernel: '*',
+        services: [contribute(Interceptor, {}, () => ({ name: 'strict', event: check, snapshot: check, query: check }))] }`
   })
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': `+${plugins}/strict.mjs` } })
   t.teardown(async () => {

@@ -59,8 +59,7 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
         `If ${node.name} is not a member of _admin, add -n ${node.name} and send the command to an admin node.`
       ])
     }
-    kernel.register()
-    const store = kernel.services.get(KeyValueStore)
+    const store = kernel.resolve(KeyValueStore)
     await restoreAsNewCluster({
       ...options,
       node: describeNode(kernel.settings),

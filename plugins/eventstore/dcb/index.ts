@@ -2,20 +2,19 @@ import {
   type ContextStore,
   type DcbOptions,
   dcbFeature,
-  type EventStore,
-  EventStoreToken
+  type EventStore
 } from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Settings } from '../../../src/kernel/index.js'
-import { GrpcService } from '../../../src/wire/grpc/index.js'
-import type { EventServiceOptions, FeatureSetup } from '../service-options.js'
+import type { GrpcService } from '../../../src/wire/grpc/index.js'
+import { contributeContextMetrics, contributeService, type EventServiceOptions } from '../service-options.js'
 import { dcbEventMethods } from './dcb-event-service.js'
 import { dcbSnapshotMethods } from './dcb-snapshot-service.js'
 
-/** Registers the gRPC services and metrics for DCB contexts. */
-export function registerDcb({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
-  services.add(GrpcService, bound => dcbService(bound.get(EventStoreToken), serviceOptions(bound)))
-  addContextMetrics(store => (store.options.dcb ? dcbMetrics(store) : []))
-}
+/** The gRPC services and metrics for DCB contexts. */
+export const DCB_BINDINGS = [
+  contributeService(dcbService),
+  contributeContextMetrics(store => (store.options.dcb ? dcbMetrics(store) : []))
+]
 
 export function readDcbOptions(settings: Settings): DcbOptions {
   return {

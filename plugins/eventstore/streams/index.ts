@@ -1,12 +1,12 @@
 import {
-  EventSelector,
+  type EventSelector,
   EventStoreToken,
   type StreamOptions,
   StreamStatistics
 } from '../../../src/eventstore/index.js'
-import { HealthCheck, type Services, type Settings } from '../../../src/kernel/index.js'
-import { GrpcService, RestRouteFactory } from '../../../src/wire/grpc/index.js'
-import type { FeatureSetup } from '../service-options.js'
+import { contribute, HealthCheck, provide, type Settings } from '../../../src/kernel/index.js'
+import { RestRouteFactory } from '../../../src/wire/grpc/index.js'
+import { contributeContextMetrics, contributeService } from '../service-options.js'
 import { streamHealth } from './stream-health.js'
 import { streamRoutes } from './stream-routes.js'
 import { streamService } from './stream-service.js'
@@ -16,16 +16,16 @@ const PREFIX = 'axoniq.axonserver'
 /** Minimum batching delay for acknowledgements. Without it, a busy stream would fsync the journal for almost every acknowledgement. */
 const PROGRESS_DELAY_MS = 10
 
-/** Registers the gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
-export function registerStreams({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
-  services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), serviceOptions(bound)))
-  services.add(RestRouteFactory, () => streamRoutes)
-  services.add(HealthCheck, bound => streamHealth(bound.get(EventStoreToken)))
-  addContextMetrics(streamMetrics)
-  services.bind(StreamStatistics, bound => () => streamStatistics(bound.get(EventStoreToken).stores()))
-}
+/** The gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
+export const STREAM_BINDINGS = [
+  contributeService(streamService),
+  contribute(RestRouteFactory, {}, () => streamRoutes),
+  contribute(HealthCheck, EventStoreToken, streamHealth),
+  contributeContextMetrics(streamMetrics),
+  provide(StreamStatistics, EventStoreToken, eventStore => () => streamStatistics(eventStore.stores()))
+]
 
-export function readStreamOptions(settings: Settings, services: Services): StreamOptions {
+export function readStreamOptions(settings: Settings, selector: EventSelector | undefined): StreamOptions {
   const isBuffered = settings.boolean(`${PREFIX}.streams.buffer-progress`)
   return {
     streamsMax: settings.number('myelin.streams.streams-max'),
@@ -34,6 +34,6 @@ export function readStreamOptions(settings: Settings, services: Services): Strea
     closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
     lostClientMs: settings.number('myelin.streams.lost-client-wait'),
     bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_DELAY_MS,
-    selector: services.all(EventSelector)[0]
+    selector
   }
 }

@@ -5,25 +5,23 @@ import {
   type TransformationSummary,
   transformationFeature
 } from '../../../src/eventstore/index.js'
-import { gauge, type Measurement } from '../../../src/kernel/index.js'
-import { GrpcService } from '../../../src/wire/grpc/index.js'
-import type { FeatureSetup } from '../service-options.js'
+import { gauge, type Measurement, provide } from '../../../src/kernel/index.js'
+import { contributeContextMetrics, contributeService } from '../service-options.js'
 import { transformationService } from './transformation-service.js'
 
 const PREFIX = 'myelin.transformation'
 
 const ROWS_MAX = 10
 
-/** Registers the gRPC service, metrics and dashboard statistics of transformations. */
-export function registerTransformations(setup: FeatureSetup): void {
-  const { services, settings, serviceOptions, addContextMetrics } = setup
-  const isEnabled = settings.boolean('axoniq.axonserver.event-transformation.enabled')
-  services.add(GrpcService, bound =>
-    transformationService(bound.get(EventStoreToken), { ...serviceOptions(bound), isEnabled })
-  )
-  addContextMetrics(transformationMetrics)
-  services.bind(TransformationStatistics, bound => () => summarize(bound.get(EventStoreToken).stores()))
-}
+/** The gRPC service, metrics and dashboard statistics of transformations. */
+export const TRANSFORMATION_BINDINGS = [
+  contributeService((eventStore, options, settings) => {
+    const isEnabled = settings.boolean('axoniq.axonserver.event-transformation.enabled')
+    return transformationService(eventStore, { ...options, isEnabled })
+  }),
+  contributeContextMetrics(transformationMetrics),
+  provide(TransformationStatistics, EventStoreToken, eventStore => () => summarize(eventStore.stores()))
+]
 
 async function summarize(stores: readonly ContextStore[]): Promise<TransformationSummary[]> {
   const summaries: TransformationSummary[] = []

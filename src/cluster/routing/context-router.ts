@@ -11,11 +11,16 @@ import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from './node-reports.js'
 
-export interface ContextRouterOptions extends ClusterDeps {
+/** What the router needs to know about the cluster. Every member reflects the current state. */
+export interface ClusterView
+  extends Pick<ClusterDeps, 'node' | 'metadata' | 'connected' | 'consensus' | 'eventStore'> {
   /** This node's name in the metadata. After a rename, it remains the old name until the change is recorded. */
   readonly ownName: () => string | undefined
   readonly local: { has(context: string): boolean }
   readonly reports: NodeReports
+}
+
+export interface ContextRouterOptions extends ClusterView {
   /** Whether backup nodes also route messages (`force-connection-to-primary-or-messaging-node=false`). */
   readonly backupsServeMessages: boolean
 }

@@ -1,4 +1,4 @@
-import { token } from '../token.js'
+import { token } from '../di/token.js'
 import { mapPropertyPrefix, type Property } from './property.js'
 import type { ResolvedProperty } from './resolved-values.js'
 

@@ -1,8 +1,8 @@
 import { TIMED_OUT, withTimeout } from '../async/timeout.js'
 import type { Clock } from '../clock.js'
+import type { Resolver } from '../di/container.js'
 import { KernelError, pluginError } from '../kernel-error.js'
-import type { Logger } from '../logger.js'
-import type { Plugin, PluginContext, Services } from '../plugin.js'
+import type { Plugin } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import type { BootTiming } from './boot-timing.js'
 
@@ -10,15 +10,22 @@ const START_DEADLINE_MS = 30_000
 const STOP_DEADLINE_MS = 10_000
 
 export interface PluginRunnerOptions {
-  readonly services: Services
   readonly settings: Settings
   readonly clock: Clock
   readonly timing: BootTiming
-  loggerFor(plugin: Plugin): Logger
 }
+
+/** A plugin whose bindings are in the container. */
+export interface RegisteredPlugin {
+  readonly plugin: Plugin
+  readonly resolve: Resolver
+}
+
+type Injected = Parameters<NonNullable<Plugin['start']>>[0]
 
 interface StartedPlugin {
   readonly plugin: Plugin
+  readonly injected: Injected
   /** The value that the plugin's `start` returned. */
   readonly state: unknown
 }
@@ -30,11 +37,13 @@ export class PluginRunner {
   constructor(private readonly options: PluginRunnerOptions) {}
 
   /** Starts the plugins. Rejects on the first failure or when `cancel` is aborted. The caller must call `stop` even after a rejection. */
-  async start(plugins: readonly Plugin[], cancel: AbortSignal): Promise<void> {
-    for (const plugin of plugins) {
+  async start(plugins: readonly RegisteredPlugin[], cancel: AbortSignal): Promise<void> {
+    for (const { plugin } of plugins) this.#preflight(plugin)
+    for (const { plugin, resolve } of plugins) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugin.name })
       const startMs = performance.now()
-      this.#started.push({ plugin, state: await this.#start(plugin, cancel) })
+      const injected = resolve(plugin.inject ?? {})
+      this.#started.push({ plugin, injected, state: await this.#start(plugin, injected, cancel) })
       this.options.timing.plugin('start', plugin.name, performance.now() - startMs)
     }
   }
@@ -47,7 +56,15 @@ export class PluginRunner {
     }
   }
 
-  async #start(plugin: Plugin, cancel: AbortSignal): Promise<unknown> {
+  #preflight(plugin: Plugin): void {
+    try {
+      plugin.preflight?.(this.options.settings)
+    } catch (error) {
+      throw pluginError('KERNEL_START_FAILED', plugin.name, error)
+    }
+  }
+
+  async #start(plugin: Plugin, injected: Injected, cancel: AbortSignal): Promise<unknown> {
     const { name, startDeadlineMs: deadlineMs = START_DEADLINE_MS } = plugin
     const step = new AbortController()
     const limits = {
@@ -58,26 +75,27 @@ export class PluginRunner {
     const abort = () => step.abort(cancel.reason)
     cancel.addEventListener('abort', abort, { once: true })
     try {
-      const result = await withTimeout(limits, () => plugin.start?.(this.#context(plugin, step.signal)))
+      const result = await withTimeout(limits, () => plugin.start?.(injected, step.signal))
       if (result !== TIMED_OUT) return result
       const timeout = new KernelError('KERNEL_START_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(timeout)
       throw timeout
     } catch (error) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: name }, { cause: error })
-      if (error instanceof KernelError && error.code === 'KERNEL_START_TIMEOUT') throw error
+      // This includes the failure of a lazy dependency, which already names the plugin at fault.
+      if (error instanceof KernelError) throw error
       throw pluginError('KERNEL_START_FAILED', name, error)
     } finally {
       cancel.removeEventListener('abort', abort)
     }
   }
 
-  async #stop({ plugin, state }: StartedPlugin): Promise<KernelError | undefined> {
+  async #stop({ plugin, injected, state }: StartedPlugin): Promise<KernelError | undefined> {
     const { name, stopDeadlineMs: deadlineMs = STOP_DEADLINE_MS } = plugin
     const step = new AbortController()
     const limits = { clock: this.options.clock, timeoutMs: deadlineMs }
     try {
-      const result = await withTimeout(limits, () => plugin.stop?.(this.#context(plugin, step.signal), state))
+      const result = await withTimeout(limits, () => plugin.stop?.(injected, state, step.signal))
       if (result !== TIMED_OUT) return undefined
       const timeout = new KernelError('KERNEL_STOP_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(timeout)
@@ -85,11 +103,6 @@ export class PluginRunner {
     } catch (error) {
       return pluginError('KERNEL_STOP_FAILED', name, error)
     }
-  }
-
-  #context(plugin: Plugin, signal: AbortSignal): PluginContext {
-    const { services, settings } = this.options
-    return { services, settings, log: this.options.loggerFor(plugin), signal }
   }
 }
 

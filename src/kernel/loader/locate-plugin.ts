@@ -1,6 +1,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { KernelError } from '../kernel-error.js'
+import { BUILT_IN_ORIGIN } from '../kernel-info.js'
 import { readPluginPackageJson } from './package-file.js'
 
 /** A plugin that was found but not yet loaded. */
@@ -48,7 +49,9 @@ function locateBuiltIn(specifier: string, builtIn: string): LocatedPlugin | unde
   if (!/^[a-z0-9-]+$/.test(specifier)) return undefined
   const directory = join(builtIn, specifier)
   const file = join(directory, 'index.js')
-  return existsSync(file) ? { specifier, origin: 'built-in', directory, file, isBuiltIn: true } : undefined
+  return existsSync(file)
+    ? { specifier, origin: BUILT_IN_ORIGIN, directory, file, isBuiltIn: true }
+    : undefined
 }
 
 function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPaths): LocatedPlugin {

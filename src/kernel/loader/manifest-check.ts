@@ -8,10 +8,6 @@ type Check = (value: unknown) => string | undefined
 const text: Check = value =>
   typeof value === 'string' && value !== '' ? undefined : 'must be a non-empty string'
 const fn: Check = value => (typeof value === 'function' ? undefined : 'must be a function')
-const tokens = arrayOf(
-  'tokens',
-  item => typeof item === 'symbol' && item.description?.startsWith('myelin:') === true
-)
 const deadline: Check = value =>
   typeof value === 'number' && value > 0 ? undefined : 'must be a positive number of milliseconds'
 
@@ -27,24 +23,30 @@ const REQUIRED: Readonly<Record<string, Check>> = {
 const OPTIONAL: Readonly<Record<string, Check>> = {
   owns: arrayOf('property names', item => typeof item === 'string'),
   config: arrayOf('property declarations with name, type, default and doc', isDeclaration),
-  provides: tokens,
-  requires: tokens,
-  optional: tokens,
-  extends: tokens,
-  collects: tokens,
+  services: arrayOf('results of provide() and contribute()', isBinding),
+  // `wiringOf` validates the dependencies.
+  inject: () => undefined,
   startDeadlineMs: deadline,
   stopDeadlineMs: deadline,
-  register: fn,
+  preflight: fn,
   start: fn,
   stop: fn,
   check: fn
 }
 
-/** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */
+const OUTDATED_FIELDS = ['register', 'provides', 'requires', 'optional', 'extends', 'collects']
+
+/**
+ * Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST or
+ * KERNEL_PLUGIN_OUTDATED.
+ */
 export function checkManifest(
   exported: unknown,
   { specifier: plugin, file }: Pick<LocatedPlugin, 'specifier' | 'file'>
 ): Plugin {
+  const outdated = OUTDATED_FIELDS.filter(name => Object.hasOwn(Object(exported), name))
+  if (outdated.length > 0)
+    throw new KernelError('KERNEL_PLUGIN_OUTDATED', { plugin, file, fields: outdated.join(', ') })
   const problems = findProblems(exported)
   if (problems.length > 0)
     throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: problems.join('; ') })
@@ -71,6 +73,11 @@ function findProblems(exported: unknown): string[] {
 
 function arrayOf(what: string, isValid: (item: unknown) => boolean): Check {
   return value => (Array.isArray(value) && value.every(isValid) ? undefined : `must be an array of ${what}`)
+}
+
+function isBinding(item: unknown): boolean {
+  const { kind } = Object(item) as { readonly kind?: unknown }
+  return kind === 'provide' || kind === 'contribute'
 }
 
 function isName(name: string): boolean {

@@ -6,6 +6,8 @@ export interface PluginList {
   readonly entries: readonly string[]
   /** A warning for an explicit list that omits built-in plugins. It names them and explains how to add them. */
   readonly advice?: string
+  /** Names the built-in plugins that a `-` entry removes, for the error about a missing service. */
+  readonly removalHint?: string
 }
 
 /**
@@ -23,7 +25,9 @@ export function readPluginList(written: readonly string[]): PluginList {
       throw new KernelError('KERNEL_CONFIGURATION', { problems })
     }
   }
-  return { entries: [...entries] }
+  const removed = DEFAULT_PLUGINS.filter(name => !entries.has(name))
+  if (removed.length === 0) return { entries: [...entries] }
+  return { entries: [...entries], removalHint: `myelin.plugins currently removes ${removed.join(', ')}.` }
 }
 
 function explicitList(entries: readonly string[]): PluginList {

@@ -1,12 +1,13 @@
+import { serviceName, type Token, tokenName } from '../di/token.js'
+import { wiringOf } from '../di/wiring.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin } from '../plugin.js'
-import { serviceName, type Token, tokenName } from '../token.js'
 
 export interface ProviderSelection {
   /** The plugins that will run, in their original order. */
   readonly plugins: readonly Plugin[]
   /** The selected provider of each service. */
-  readonly providers: ReadonlyMap<Token<unknown>, Plugin>
+  readonly providers: ReadonlyMap<symbol, Plugin>
   /** Plugins that were loaded but will not run, because other plugins provide their services. */
   readonly replaced: readonly Plugin[]
 }
@@ -36,7 +37,7 @@ export function selectServiceProviders(
 function candidatesByToken(plugins: readonly Plugin[]): Map<Token<unknown>, Plugin[]> {
   const candidates = new Map<Token<unknown>, Plugin[]>()
   for (const plugin of plugins) {
-    for (const token of new Set(plugin.provides))
+    for (const token of wiringOf(plugin).provides)
       candidates.set(token, [...(candidates.get(token) ?? []), plugin])
   }
   return candidates
@@ -91,10 +92,8 @@ function findUnneeded(
   const out = new Set<Plugin>()
   const isNeeded = (candidate: Plugin) => {
     const remaining = plugins.filter(plugin => plugin !== candidate && !out.has(plugin))
-    const needed = new Set(
-      remaining.flatMap(({ requires = [], optional = [] }) => [...requires, ...optional])
-    )
-    return (candidate.provides ?? []).some(token => providers.get(token) === candidate && needed.has(token))
+    const needed = new Set(remaining.flatMap(plugin => wiringOf(plugin).uses.map(({ key }) => key)))
+    return wiringOf(candidate).provides.some(token => providers.get(token) === candidate && needed.has(token))
   }
   for (let next: Plugin | undefined; ; ) {
     next = [...unselected].find(candidate => !out.has(candidate) && !isNeeded(candidate))

@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { Admission } from '../admission/admission.js'
 import { Clock } from '../clock.js'
 import { ConfigurationReport } from '../config/effective.js'
+import type { Token } from '../di/token.js'
 import { Fatal } from '../fatal.js'
 import { KernelInfo, type PluginInfo } from '../kernel-info.js'
 import { Logger } from '../logger.js'
@@ -9,7 +10,7 @@ import { LoggerControl } from '../logging/logger-control.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
-import type { Token } from '../token.js'
+import { checkDependencies } from './dependency-check.js'
 import { loadPlugins, type PluginLoadListener } from './load-plugins.js'
 import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
@@ -17,11 +18,11 @@ import { orderPlugins } from './plugin-order.js'
 import { collectPluginProperties } from './property-claims.js'
 import { selectServiceProviders } from './provider-selection.js'
 
-/** The plugins that will run. They have passed every check that is possible before `register`. */
+/** The plugins that will run. They have passed every check that is possible without creating a service. */
 export interface PluginSelection {
   /** The plugins in startup order. */
   readonly plugins: readonly Plugin[]
-  readonly providers: ReadonlyMap<Token<unknown>, Plugin>
+  readonly providers: ReadonlyMap<symbol, Plugin>
   readonly replaced: readonly Plugin[]
   readonly warnings: readonly string[]
   readonly declarations: readonly PropertyDeclaration[]
@@ -56,7 +57,7 @@ export async function selectPlugins(
   options: SelectPluginsOptions
 ): Promise<PluginSelection> {
   const searchPaths = pluginSearchPaths(settings, options.cwd)
-  const { entries, advice } = options.plugins
+  const { entries, advice, removalHint } = options.plugins
     ? { entries: options.plugins }
     : readPluginList(settings.list('myelin.plugins'))
   const loaded = await loadPlugins(entries, searchPaths, options.product, options.onLoaded)
@@ -64,11 +65,9 @@ export async function selectPlugins(
     loaded.map(({ plugin }) => plugin),
     settings.map('myelin.services')
   )
-  const plugins = orderPlugins(
-    choice,
-    new Set([...KERNEL_SERVICES, ...(options.externalServices ?? [])]),
-    advice
-  )
+  const kernelServices = new Set<Token<unknown>>([...KERNEL_SERVICES, ...(options.externalServices ?? [])])
+  checkDependencies(choice, kernelServices, advice ?? removalHint)
+  const plugins = orderPlugins(choice)
   return {
     plugins,
     providers: choice.providers,

@@ -1,5 +1,5 @@
+import { token } from '../di/token.js'
 import type { Logger } from '../logger.js'
-import { token } from '../token.js'
 import type { LoggerLevel, LogLevel } from './level-table.js'
 
 /** Lets operators change log levels and read logging statistics at runtime. */

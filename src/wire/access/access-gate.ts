@@ -1,4 +1,4 @@
-import { type Services, type Settings, token } from '../../kernel/index.js'
+import { type Settings, token } from '../../kernel/index.js'
 import type { ServerError } from '../server-error.js'
 import type { Operation } from './operation.js'
 
@@ -62,8 +62,7 @@ export const MISSING_GATE_MESSAGE =
   'axoniq.axonserver.accesscontrol.enabled is true, but no plugin provides access control. Add access-control to myelin.plugins'
 
 /** Returns the access gate, or undefined if access control is disabled. Throws if it is enabled but no plugin provides a gate. */
-export function activeAccessGate(services: Services, settings: Settings): AccessGate | undefined {
-  const gate = services.find(AccessGate)
+export function activeAccessGate(gate: AccessGate | undefined, settings: Settings): AccessGate | undefined {
   if (gate?.isClosed === true) return gate
   if (gate !== undefined || !settings.boolean('axoniq.axonserver.accesscontrol.enabled')) return undefined
   throw new Error(MISSING_GATE_MESSAGE)

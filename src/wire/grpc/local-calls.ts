@@ -1,4 +1,4 @@
-import { type Reservation, token } from '../../kernel/index.js'
+import { extensionPoint, type Reservation, token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { HttpRoute } from '../http/http-routes.js'
 
@@ -30,4 +30,4 @@ export const LocalCalls = token<LocalCalls>('wire/LocalCalls@1')
  * An extension point through which a plugin exposes its gRPC methods as HTTP routes. The `rest-messages` plugin serves these routes, so
  * they exist only on nodes that run it.
  */
-export const RestRouteFactory = token<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')
+export const RestRouteFactory = extensionPoint<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')

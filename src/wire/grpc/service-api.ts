@@ -1,4 +1,4 @@
-import { type Reservation, token } from '../../kernel/index.js'
+import { extensionPoint, type Reservation, token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { ServerError } from '../server-error.js'
@@ -147,7 +147,7 @@ export interface GrpcService {
   drain?(): void
 }
 
-export const GrpcService = token<GrpcService>('wire/GrpcService@1')
+export const GrpcService = extensionPoint<GrpcService>('wire/GrpcService@1')
 
 /** The endpoint at which gRPC clients reach this node. */
 export interface GrpcEndpoint {

@@ -1,4 +1,4 @@
-import { type Reservation, token } from '../../kernel/index.js'
+import { extensionPoint, type Reservation, token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { RouteDescription } from './route-description.js'
@@ -8,7 +8,7 @@ export interface HttpRoutes {
   readonly routes: readonly HttpRoute[]
 }
 
-export const HttpRoutes = token<HttpRoutes>('wire/HttpRoutes@1')
+export const HttpRoutes = extensionPoint<HttpRoutes>('wire/HttpRoutes@1')
 
 /** The port on which the routes are served. */
 export interface HttpEndpoint {

@@ -1,4 +1,4 @@
-import { Clock, Logger, type Services, type Settings } from '../../kernel/index.js'
+import { all, Clock, Logger, lazy, type Resolved, Settings } from '../../kernel/index.js'
 import { decodeMessage } from '../codec.js'
 import { Event as DcbEvent, Snapshot } from '../generated/dcb.js'
 import { messageBytesMax } from '../grpc/settings.js'
@@ -18,7 +18,7 @@ import {
   serializedContentFormat
 } from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
-import type { InterceptorRejections } from './interceptor-rejections.js'
+import { InterceptorRejections } from './interceptor-rejections.js'
 
 /** Runs the interceptors and returns the possibly modified message. Throws a `ServerError` if an interceptor rejects it or fails. */
 export type InterceptorChain = (message: Buffer, origin: MessageOrigin) => Buffer
@@ -81,17 +81,28 @@ const ENVELOPE_BYTES = 256
 /** Rate-limits the error log, because a buggy interceptor may fail on every message. */
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
-/** Builds the interceptor chains from the interceptors of all plugins. */
-export function createInterceptorChains(
-  services: Services,
+/** The dependencies of `createInterceptorChains`. The interceptors are lazy, because their plugins may need the intercepted services. */
+export const INTERCEPTION_DEPENDENCIES = {
+  interceptors: lazy(all(Interceptor)),
+  rejections: InterceptorRejections,
   settings: Settings,
-  rejections: InterceptorRejections
-): InterceptorChains {
-  return chainInterceptors(services.all(Interceptor), {
+  clock: Clock,
+  log: Logger
+}
+
+/** Builds the interceptor chains from the interceptors of all plugins. */
+export function createInterceptorChains({
+  interceptors,
+  rejections,
+  settings,
+  clock,
+  log
+}: Resolved<typeof INTERCEPTION_DEPENDENCIES>): InterceptorChains {
+  return chainInterceptors(interceptors(), {
     rejections,
     messageBytesMax: messageBytesMax(settings),
-    clock: services.get(Clock),
-    log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.interceptor' })
+    clock,
+    log: log.child({ logger: 'io.axoniq.axonserver.interceptor' })
   })
 }
 

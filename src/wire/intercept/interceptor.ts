@@ -1,4 +1,4 @@
-import { token } from '../../kernel/index.js'
+import { extensionPoint } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { MetaDataText } from '../scan/meta-data-scan.js'
 import type { ScannedCommand, ScannedQuery } from '../scan/request-scan.js'
@@ -19,7 +19,7 @@ export interface Interceptor {
   query?(message: InterceptedMessage<ScannedQuery>): void
 }
 
-export const Interceptor = token<Interceptor>('wire/Interceptor@1')
+export const Interceptor = extensionPoint<Interceptor>('wire/Interceptor@1')
 
 /** A message, including the changes made so far. `head`, `payload` and `metaData` are decoded lazily. */
 export interface InterceptedMessage<Head> {

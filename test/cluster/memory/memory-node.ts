@@ -1,7 +1,9 @@
+import { ClientPlacement } from '../../../plugins/routing/client-placement.js'
 import {
   type Administration,
   Cluster,
   ClusterAdministration,
+  ContextRouter,
   MarkerFiles,
   type NodeDescription
 } from '../../../src/cluster/index.js'
@@ -36,6 +38,7 @@ export class MemoryNode implements PeerConnectivity {
   readonly consensus: Consensus
   readonly eventStore: EventStore
   readonly cluster: Cluster
+  readonly router: ContextRouter
   readonly administration: Administration
   readonly journal: Journal
   /** The contexts that were closed on this node, each with whether other nodes still serve it. */
@@ -121,9 +124,6 @@ export class MemoryNode implements PeerConnectivity {
       consensus: this.consensus,
       calls: nodes.links.callsOf(name),
       link: this,
-      messaging: {
-        closeContext: (context, isElsewhere) => void this.closedContexts.push([context, isElsewhere])
-      },
       clock,
       log,
       randomId: () => nodes.randomId(),
@@ -132,11 +132,15 @@ export class MemoryNode implements PeerConnectivity {
       },
       waitForLeaderMs: TIMING.waitForLeaderMs,
       secondaryTimeoutMs: nodes.secondaryTimeoutMs,
-      backupsServeMessages: false,
       markers: new MarkerFiles(fs, '/events'),
       exit: (_reason, error) => onFatal(error),
       continueAlone
     })
+    this.router = new ContextRouter({ ...this.cluster.view, backupsServeMessages: false })
+    new ClientPlacement(this.cluster, this.router, {
+      follow: () => {},
+      closeContext: (context, isElsewhere = false) => void this.closedContexts.push([context, isElsewhere])
+    }).start()
     this.administration = new ClusterAdministration({ cluster: this.cluster })
   }
 

@@ -1,5 +1,5 @@
-import { definePlugin } from '../../../src/kernel/index.js'
 import { type PeerAddress, PeerConnectivity } from '../../../src/peers/index.js'
+import { definePlugin, Settings } from '../../../src/plugin-api.js'
 
 /**
  * Makes a node connect to its peers through proxies that the test controls. Must be listed in `myelin.plugins` before the plugins that call
@@ -17,9 +17,8 @@ export default definePlugin({
       doc: 'Proxy addresses of the other nodes, as name=host:port.'
     }
   ],
-  requires: [PeerConnectivity],
-  start: ({ services, settings }) => {
-    const link = services.get(PeerConnectivity)
+  inject: { link: PeerConnectivity, settings: Settings },
+  start: ({ link, settings }) => {
     const proxies = new Map(settings.list('links.addresses').map(proxyOf))
     const know = link.setMembers.bind(link)
     link.setMembers = nodes =>

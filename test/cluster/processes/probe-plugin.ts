@@ -1,13 +1,13 @@
 import { ADMIN_GROUP, Administration } from '../../../src/cluster/index.js'
 import { ConsensusToken } from '../../../src/consensus/index.js'
 import { aggregateFeature, EventStoreToken } from '../../../src/eventstore/index.js'
-import { definePlugin, type Services } from '../../../src/kernel/index.js'
+import { definePlugin, Logger, type Resolved, Settings } from '../../../src/plugin-api.js'
 import { LogStorage } from '../../../src/storage/index.js'
 import { filesDigest } from '../../eventstore/files-digest.js'
 import { ProbePort } from './probe-port.js'
 
 const CONTEXT = 'default'
-const ports = new WeakMap<Services, ProbePort>()
+const INTERNALS = { raft: ConsensusToken, eventStore: EventStoreToken, journal: LogStorage }
 
 /**
  * Gives tests and benchmarks access to a running server: appends and proposals over a persistent connection, and internals such as the
@@ -20,34 +20,32 @@ export default definePlugin({
   config: [
     { name: 'probe.host', type: 'string', default: '127.0.0.1', doc: 'Address that the probe listens on.' }
   ],
-  requires: [ConsensusToken, EventStoreToken, Administration, LogStorage],
-  start: async ({ services, settings, log }) => {
-    const eventStore = services.get(EventStoreToken)
-    const raft = services.get(ConsensusToken)
+  // The administration is injected so that the probe starts after the cluster.
+  inject: { ...INTERNALS, administration: Administration, settings: Settings, log: Logger },
+  start: async ({ settings, log, ...internals }) => {
+    const { eventStore, raft } = internals
     const port = new ProbePort({
       append: events => eventStore.get(CONTEXT).feature(aggregateFeature).append(events),
       propose: (group, data) => raft.propose(group, data),
-      command: (op, args) => command(services, op, args)
+      command: (op, args) => command(internals, op, args)
     })
-    ports.set(services, port)
     log.info(`Probe started on port: ${await port.listen(settings.string('probe.host')!)}`)
+    return port
   },
-  stop: ({ services }) => ports.get(services)?.close()
+  stop: (_injected, port) => port.close()
 })
 
 async function command(
-  services: Services,
+  { eventStore, raft, journal }: Resolved<typeof INTERNALS>,
   op: string,
   args: Readonly<Record<string, unknown>>
 ): Promise<unknown> {
-  const eventStore = services.get(EventStoreToken)
-  const raft = services.get(ConsensusToken)
   const group = Number(args.group ?? raft.groups().find(number => number !== ADMIN_GROUP))
   if (op === 'contexts') return eventStore.stores().map(store => store.name)
   if (op === 'group') return group
   if (op === 'status') return raft.status(group)
   if (op === 'metrics') return { ...raft.metrics }
-  if (op === 'journal') return services.get(LogStorage).stats
+  if (op === 'journal') return journal.stats
   if (op === 'transfer') return raft.transferLeadership(group, args.node as string | undefined)
   if (op === 'digest') return filesDigest(eventStore, CONTEXT, Number(args.upTo))
   if (op === 'lastToken') return eventStore.get(CONTEXT).currentLastToken()

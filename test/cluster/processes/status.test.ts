@@ -15,12 +15,13 @@ import { testDirectory } from '../../support/test-directory.js'
 /** While the file `fail` exists, this plugin makes every component of the node report WARN without a reason, and adds one of its own. */
 const PLUGIN = `
 import { existsSync } from 'node:fs'
-import { definePlugin, HealthCheck } from 'myelin/plugin'
+import { all, contribute, definePlugin, HealthCheck, lazy } from 'myelin/plugin'
 export default definePlugin({
-  name: 'saboteur', version: '1.0.0', kernel: '*', extends: [HealthCheck],
-  register: ({ services }) => services.add(HealthCheck, () => ({ name: 'thirdParty', check: () => ({ status: 'UP' }) })),
-  start: ({ services }) => {
-    for (const component of services.all(HealthCheck)) {
+  name: 'saboteur', version: '1.0.0', kernel: '*',
+  services: [contribute(HealthCheck, {}, () => ({ name: 'thirdParty', check: () => ({ status: 'UP' }) }))],
+  inject: lazy(all(HealthCheck)),
+  start: components => {
+    for (const component of components()) {
       const check = component.check.bind(component)
       component.check = () => (existsSync('fail') ? { status: 'WARN' } : check())
     }

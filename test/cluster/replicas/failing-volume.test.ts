@@ -142,7 +142,7 @@ for (const failing of ['write', 'sync']) {
       await nodes.append('default')
       await virtualTime.sleep(RETRIES_MS)
       t.equal(victim.eventStore.get('default').lastToken(), 0)
-      t.not(victim.cluster.router.nodeFor(BAD, 'store'), victim.name)
+      t.not(victim.router.nodeFor(BAD, 'store'), victim.name)
       for (const node of all) {
         t.equal(findingsOf(node).length, 1)
         t.match(findingsOf(node)[0], { kind: 'storageFailed', severity: 'degraded', nodes: [victim.name] })

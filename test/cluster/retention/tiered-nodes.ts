@@ -85,7 +85,7 @@ export class TieredNodes {
    */
   async fill(count: number): Promise<void> {
     await eventually(async () => {
-      const store = this.store(this.nodes.node('a').cluster.router.nodeFor(CONTEXT, 'leader')!)
+      const store = this.store(this.nodes.node('a').router.nodeFor(CONTEXT, 'leader')!)
       for (let n = store.lastToken() + 1; n < count; n++) {
         const tags = [`n=${n}`]
         const tagged = { id: String(n), name: 'Counted', tags, payloadBytes: PAYLOAD_BYTES }

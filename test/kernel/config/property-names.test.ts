@@ -1,6 +1,6 @@
 import t from 'tap'
 import { createSettings } from '../../../src/kernel/config/index.js'
-import { defaultBoolean, defaultNumber, definePlugin } from '../../../src/kernel/index.js'
+import { defaultBoolean, defaultNumber } from '../../../src/kernel/index.js'
 
 // This file is also a compile-time test: a single property whose name is typed as `string` would make every name compile.
 t.test('a misspelled name does not compile, and throws at runtime', async t => {
@@ -10,19 +10,6 @@ t.test('a misspelled name does not compile, and throws at runtime', async t => {
   t.throws(() => settings.number('axoniq.axonserver.prot'), /unknown property/)
   // @ts-expect-error
   t.throws(() => settings.map('logging.levels'), /unknown map property/)
-})
-
-definePlugin({
-  name: 'moon',
-  version: '1.0.0',
-  kernel: '*',
-  config: [{ name: 'acme.moon.phase', type: 'int', default: 1, doc: 'A plugin reads what it declares.' }],
-  start({ settings }) {
-    settings.number('acme.moon.phase')
-    settings.number('server.port')
-    // @ts-expect-error
-    settings.number('acme.moon.fase')
-  }
 })
 
 t.test('defaults come from the table, in milliseconds and bytes', async t => {

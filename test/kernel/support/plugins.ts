@@ -1,17 +1,17 @@
+import type { Dependency } from '../../../src/kernel/di/dependency.js'
 import { definePlugin, type Plugin } from '../../../src/kernel/index.js'
 
 /** Creates a plugin that records its lifecycle calls. */
-export function recorded(
+export function recorded<Injected extends Dependency>(
   name: string,
   events: string[],
-  fields: Partial<Plugin<unknown, string>> = {}
+  fields: Partial<Plugin<unknown, Injected>> = {}
 ): Plugin {
   const note = (step: string) => () => void events.push(`${step} ${name}`)
   return definePlugin({
     name,
     version: '1.0.0',
     kernel: '*',
-    register: note('register'),
     start: note('start'),
     stop: note('stop'),
     ...fields

@@ -60,7 +60,7 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
     }),
     schedulerService(node.eventStore, { messageBytesMax: MESSAGE_BYTES_MAX })
   ]
-  const server = new GrpcServer({ ...defaults, services, admission, gate: node.cluster.router })
+  const server = new GrpcServer({ ...defaults, services, admission, gate: node.router })
   await server.start()
   const client = new TestClient(server.port)
   t.teardown(async () => {

@@ -3,7 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import grpc from '../../../plugins/grpc/index.js'
-import { definePlugin, type KernelOptions, MetricsSource } from '../../../src/kernel/index.js'
+import {
+  all,
+  contribute,
+  definePlugin,
+  type KernelOptions,
+  MetricsSource,
+  provide
+} from '../../../src/kernel/index.js'
 import { Kernel } from '../../../src/kernel/kernel.js'
 import {
   ContextGate,
@@ -21,14 +28,12 @@ const service = definePlugin({
   name: 'echo',
   version: '1.0.0',
   kernel: '*',
-  provides: [ContextGate],
-  extends: [GrpcService],
-  register: ({ services }) => {
-    services.add(GrpcService, () => ({ methods: [echo] }))
-    services.bind(ContextGate, () => ({
+  services: [
+    contribute(GrpcService, {}, () => ({ methods: [echo] })),
+    provide(ContextGate, {}, () => ({
       refusal: context => (context === 'default' ? undefined : unknownContextError(context))
     }))
-  }
+  ]
 })
 
 function options(t: Test, argv: readonly string[] = []): KernelOptions {
@@ -56,14 +61,14 @@ function options(t: Test, argv: readonly string[] = []): KernelOptions {
 t.test('the plugin serves the services of other plugins, for contexts that exist', async t => {
   const kernel = await Kernel.start(options(t))
   t.teardown(() => kernel.stop())
-  const { port } = kernel.services.get(GrpcEndpoint)
+  const { port } = kernel.resolve(GrpcEndpoint)
   t.ok(port > 0)
   const session = connect(t, port)
   t.match(await exchange(session, echo.path, [Buffer.of(1)]), { status: '0' })
   t.match(await exchange(session, echo.path, [Buffer.of(1)], { 'axoniq-context': 'x' }), {
     errorCode: 'AXONIQ-1302'
   })
-  const measured = kernel.services.all(MetricsSource).flatMap(source => [...source.measurements()])
+  const measured = kernel.resolve(all(MetricsSource)).flatMap(source => [...source.measurements()])
   t.ok(measured.some(({ name, value }) => name === 'grpc.server.calls' && value === 2))
   t.strictSame(await kernel.stop(), [])
 })
@@ -71,7 +76,7 @@ t.test('the plugin serves the services of other plugins, for contexts that exist
 t.test('the message size limit comes from the properties', async t => {
   const kernel = await Kernel.start(options(t, ['--axoniq.axonserver.max-message-size=10KB']))
   t.teardown(() => kernel.stop())
-  const session = connect(t, kernel.services.get(GrpcEndpoint).port)
+  const session = connect(t, kernel.resolve(GrpcEndpoint).port)
   t.match(await exchange(session, echo.path, [Buffer.alloc(10_240)]), { status: '0' })
   t.match(await exchange(session, echo.path, [Buffer.alloc(10_241)]), { status: '8' })
 })

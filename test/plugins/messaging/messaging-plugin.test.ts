@@ -1,15 +1,16 @@
 import t from 'tap'
 import plugin from '../../../plugins/messaging/index.js'
 import { createSettings } from '../../../src/kernel/config/configuration.js'
-import { Container } from '../../../src/kernel/container.js'
+import { Container } from '../../../src/kernel/di/container.js'
 import {
   Admission,
   AdmissionControl,
+  all,
   Clock,
   HealthCheck,
-  Logger,
   ManualClock,
   MetricsSource,
+  Settings,
   silentLogger
 } from '../../../src/kernel/index.js'
 import { MessagingToken } from '../../../src/messaging/index.js'
@@ -26,11 +27,11 @@ function register(values: Record<string, string | number | boolean> = {}) {
     [`${prefix}.hostname`]: 'localhost',
     ...values
   })
-  services.bind(Admission, () => new AdmissionControl())
-  services.bind(Clock, () => clock)
-  services.bind(Logger, () => silentLogger)
-  plugin.register?.({ services, settings, log: silentLogger })
-  return { services, clock, settings, messaging: services.get(MessagingToken) }
+  services.addInstance(Admission, new AdmissionControl())
+  services.addInstance(Clock, clock)
+  services.addInstance(Settings, settings)
+  services.addPlugin(plugin, silentLogger, () => true)
+  return { services, clock, settings, messaging: services.resolve(MessagingToken) }
 }
 
 /** Sets up a handler without permits that has one queued command. */
@@ -47,7 +48,7 @@ function withWaitingCommand() {
 
 t.test('the plugin serves every messaging method exactly once', async t => {
   const { services } = register()
-  const paths = services.all(GrpcService).flatMap(({ methods }) => methods.map(({ path }) => path))
+  const paths = services.resolve(all(GrpcService)).flatMap(({ methods }) => methods.map(({ path }) => path))
   t.equal(new Set(paths).size, paths.length)
   for (const path of [
     'command.CommandService/OpenStream',
@@ -72,7 +73,7 @@ t.test('the node description uses the properties and the port that was actually 
   })
   const free = register({ [`${prefix}.port`]: 0 })
   t.equal(free.messaging.node.grpcPort, 0)
-  free.services.bind(GrpcEndpoint, () => ({ port: 45_678 }))
+  free.services.addInstance(GrpcEndpoint, { port: 45_678 })
   t.equal(free.messaging.node.grpcPort, 45_678)
 })
 
@@ -96,7 +97,7 @@ t.test('the command properties take effect', async t => {
 
 t.test('health is WARN while commands wait for a handler without permits', async t => {
   const { services, stream } = withWaitingCommand()
-  const check = services.all(HealthCheck).find(({ name }) => name === 'command')!
+  const check = services.resolve(all(HealthCheck)).find(({ name }) => name === 'command')!
   const prefixOfQueue = `${stream.streamId}.default`
   t.match(stream.streamId, /^handler\.[0-9a-f-]{36}$/)
   const { problems, ...health } = await check.check()
@@ -117,7 +118,7 @@ t.test('metrics have their current names and, unless disabled, their legacy name
   messaging.clients.connect('default', { clientId: 'x', componentName: 'c', tags: new Map(), version: '' })
   clock.advance(250)
   stream.respond(commandResponse('c1'))
-  const measurements = services.all(MetricsSource).flatMap(source => [...source.measurements()])
+  const measurements = services.resolve(all(MetricsSource)).flatMap(source => [...source.measurements()])
   const named = (name: string) => measurements.filter(measurement => measurement.name === name)
   const tags = { context: 'default', request: 'com/acme/Order', source: 'caller', target: 'handler' }
   const queue = { destination: `${stream.streamId}.default` }
@@ -150,19 +151,16 @@ t.test('metrics have their current names and, unless disabled, their legacy name
 
   const { services: without } = register({ [`${prefix}.legacy-metrics-enabled`]: false })
   const names = without
-    .all(MetricsSource)
+    .resolve(all(MetricsSource))
     .flatMap(source => [...source.measurements()].map(({ name }) => name))
   t.notOk(names.includes('axon.commands.active'))
   t.ok(names.includes('axon.commands.saturation.active.count'))
 })
 
 t.test('stopping the plugin ends the streams', async t => {
-  const { services, settings, messaging } = register()
+  const { messaging } = register()
   const out = new FakeStream()
   messaging.commands.openHandlerStream('default', out).addPermits('handler', 1)
-  await plugin.stop?.(
-    { services, settings, log: silentLogger, signal: new AbortController().signal },
-    undefined
-  )
+  await plugin.stop?.(messaging as never, undefined, new AbortController().signal)
   t.match(out.error, { code: 'AXONIQ-1400' })
 })

@@ -4,7 +4,14 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import grpc from '../../../plugins/grpc/index.js'
 import peers from '../../../plugins/peers/index.js'
-import { definePlugin, HealthCheck, MetricsSource, type Plugin } from '../../../src/kernel/index.js'
+import {
+  all,
+  contribute,
+  definePlugin,
+  HealthCheck,
+  MetricsSource,
+  type Plugin
+} from '../../../src/kernel/index.js'
 import { Kernel } from '../../../src/kernel/kernel.js'
 import { callNode, NodeCalls, NodeService, PeerConnectivity } from '../../../src/peers/index.js'
 import { GrpcService, unaryMethod } from '../../../src/wire/grpc/index.js'
@@ -18,12 +25,10 @@ const services = definePlugin({
   name: 'services',
   version: '1.0.0',
   kernel: '*',
-  requires: [NodeCalls],
-  extends: [GrpcService, NodeService],
-  register: ({ services }) => {
-    services.add(GrpcService, () => ({ methods: [forClients] }))
-    services.add(NodeService, () => ({ methods: [forNodes] }))
-  }
+  services: [
+    contribute(GrpcService, {}, () => ({ methods: [forClients] })),
+    contribute(NodeService, NodeCalls, () => ({ methods: [forNodes] }))
+  ]
 })
 
 interface Changes {
@@ -61,7 +66,7 @@ async function start(t: Test, name: string, port: number, changes: Changes = {})
   })
   const call = (target: string | number, path: string) => {
     const peer = typeof target === 'string' ? target : { host: 'localhost', port: target }
-    return callNode(kernel.services.get(NodeCalls), peer, { path }, Buffer.from('x'), {
+    return callNode(kernel.resolve(NodeCalls), peer, { path }, Buffer.from('x'), {
       timeoutMs: 5000
     }).then(String)
   }
@@ -75,12 +80,12 @@ t.test('a node serves both client methods and node-only methods to its peers unt
   t.equal(await a.call(portB, forNodes.path), 'a')
   t.equal(await b.call('a', forNodes.path), 'b', 'the address comes from the handshake')
   t.equal(await a.call(portB, forClients.path), 'x')
-  const { services: of } = b.kernel
-  of.get(PeerConnectivity).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
-  t.equal(of.get(PeerConnectivity).problem, undefined)
-  const health = of.all(HealthCheck).find(({ name }) => name === 'peers')
+  const { resolve } = b.kernel
+  resolve(PeerConnectivity).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
+  t.equal(resolve(PeerConnectivity).problem, undefined)
+  const health = resolve(all(HealthCheck)).find(({ name }) => name === 'peers')
   t.match((await health!.check()).details, { 'node.a': /connected/ })
-  const measured = of.all(MetricsSource).flatMap(source => [...source.measurements()])
+  const measured = resolve(all(MetricsSource)).flatMap(source => [...source.measurements()])
   t.ok(measured.some(({ name, value }) => name === 'myelin.peer.served.calls' && value === 2))
   t.strictSame(await b.kernel.stop(), [])
   await t.rejects(a.call(portB, forNodes.path), { code: 'AXONIQ-1500' })
@@ -91,7 +96,7 @@ t.test('logs an actionable warning if the internal port is in use', async t => {
   await start(t, 'a', port)
   const output: string[] = []
   const b = await start(t, 'b', port, { output })
-  t.match(b.kernel.services.get(PeerConnectivity).problem, /is already in use by another process/)
+  t.match(b.kernel.resolve(PeerConnectivity).problem, /is already in use by another process/)
   t.match(output.join(''), /peers cannot reach this node/)
   t.equal(await b.call(port, forNodes.path), 'b', 'the node can still call others')
 })

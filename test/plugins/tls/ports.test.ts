@@ -243,7 +243,7 @@ t.test('closes connections that start no handshake, to free capacity for others'
 t.test('TLS is off by default, and a port that requires TLS refuses to start without it', async t => {
   const kernel = await TestKernel.start({ plugins: [tls] })
   t.teardown(() => kernel.stop())
-  t.equal(kernel.services.get(Tls).port('grpc'), undefined)
+  t.equal(kernel.resolve(Tls).port('grpc'), undefined)
   for (const plugin of ['grpc', 'peers']) {
     const start = TestKernel.start({ plugins: [plugin], properties: { [`${ssl}.enabled`]: true } })
     await t.rejects(start, {

@@ -1,4 +1,4 @@
-import { defaultNumber, type Reservation, token } from '../../../kernel/index.js'
+import { defaultNumber, extensionPoint, type Reservation } from '../../../kernel/index.js'
 import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 
@@ -55,4 +55,4 @@ export interface EventSelector {
   select(request: SelectionRequest, read: () => Promise<EventRun>): Promise<SelectedRun>
 }
 
-export const EventSelector = token<EventSelector>('eventstore/EventSelector@2')
+export const EventSelector = extensionPoint<EventSelector>('eventstore/EventSelector@2')

@@ -13,6 +13,7 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'messaging',
   'rest-messages',
   'cluster',
+  'routing',
   'backup',
   'access-control',
   'rest',

@@ -28,12 +28,11 @@ export function route(
   target: 'leader' | 'store'
 ): Replica | undefined {
   const entries = world.servers.filter(
-    ({ metadata, cluster }) =>
-      metadata.find(context) !== undefined && cluster.router.refusal(context, 'messages') === undefined
+    ({ metadata, router }) =>
+      metadata.find(context) !== undefined && router.refusal(context, 'messages') === undefined
   )
-  const node =
-    entries.length === 0 ? undefined : pick(random, entries).cluster.router.nodeFor(context, target)
+  const node = entries.length === 0 ? undefined : pick(random, entries).router.nodeFor(context, target)
   const server = node === undefined ? undefined : world.machine(node).serving
-  if (server === undefined || server.cluster.router.refusal(context, 'events') !== undefined) return undefined
+  if (server === undefined || server.router.refusal(context, 'events') !== undefined) return undefined
   return replicaOn(server, context)
 }

@@ -5,6 +5,7 @@ import {
   Cluster,
   ClusterAccess,
   ClusterAdministration,
+  ContextRouter,
   type FormationStatus,
   MarkerFiles,
   type NodeDescription
@@ -42,6 +43,7 @@ export class Server {
   readonly consensus: Consensus
   readonly eventStore: EventStore
   readonly cluster: Cluster
+  readonly router: ContextRouter
   readonly administration: ClusterAdministration
   readonly access: ClusterAccess
   readonly backups: BackupService
@@ -131,18 +133,17 @@ export class Server {
       consensus: this.consensus,
       calls: this.endpoint,
       link: this.endpoint,
-      messaging: { closeContext: () => {} },
       clock,
       log,
       randomId,
       resolve: async () => {},
       waitForLeaderMs: WAIT_FOR_LEADER_MS,
       secondaryTimeoutMs: 2000,
-      backupsServeMessages: false,
       formsByItself: machine.autoclusterFirst !== undefined,
       markers: new MarkerFiles(this.#control, STATE_DIRECTORY),
       exit: (_reason, error) => onFatal(error)
     })
+    this.router = new ContextRouter({ ...this.cluster.view, backupsServeMessages: false })
     this.administration = new ClusterAdministration({ cluster: this.cluster })
     this.access = new ClusterAccess(this.cluster, new PasswordHasher())
     this.backups = new BackupService({
